@@ -27,14 +27,14 @@ type syncStrategy struct {
 	name       string
 	io         string
 	cheapFlush time.Duration // the value of commit.CheapFlush
-	lightLoad  float64       // the value of uring.LightLoad
+	light      bool          // the value of uring.ForceLight
 	direct     bool          // large batches must be placed by direct I/O; otherwise through the page cache
 	noCache    bool          // the large-batch cache is off, and with it direct I/O
 	durability engine.Durability
 }
 
 var syncStrategies = []syncStrategy{
-	{name: "uring-linked", io: "uring", direct: true, cheapFlush: time.Hour, lightLoad: 1e9},
+	{name: "uring-linked", io: "uring", direct: true, cheapFlush: time.Hour, light: true},
 	{name: "uring-shared", io: "uring", direct: true},
 	{name: "uring-buffered", io: "uring", noCache: true},
 	{name: "uring-relaxed", io: "uring", durability: engine.Interval},
@@ -202,9 +202,9 @@ func startFlushRun(t *testing.T, kind fileSystem, s syncStrategy) *flushRun {
 		t.Skipf("no io_uring: %v", err)
 	}
 	r := &flushRun{syncStrategy: s, t: t, entered: make(chan struct{}), resume: make(chan struct{})}
-	cheapFlush, lightLoad := commit.CheapFlush, uring.LightLoad
-	commit.CheapFlush, uring.LightLoad = s.cheapFlush, s.lightLoad
-	t.Cleanup(func() { commit.CheapFlush, uring.LightLoad = cheapFlush, lightLoad })
+	shipped := commit.CheapFlush
+	commit.CheapFlush, uring.ForceLight = s.cheapFlush, &s.light
+	t.Cleanup(func() { commit.CheapFlush, uring.ForceLight = shipped, nil })
 
 	seed := testenv.MemDir(t) // the engine cannot create a log on a mount point
 	e, err := engine.Open(context.Background(), syncStrategy{io: "sync", noCache: true}.options(seed))

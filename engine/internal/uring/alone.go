@@ -1,21 +1,23 @@
 package uring
 
 import (
-	"errors"
 	"runtime"
-	"syscall"
 	"time"
 )
 
 const (
-	// maxRawWait covers the flush of a network volume. A slower one releases the processor.
-	maxRawWait = 2 * time.Millisecond
-	loadWindow = 20 * time.Millisecond
+	// maxRawWait is how long the committer keeps its processor while it waits. On a slower disk, the ring's kernel workers
+	// would add more latency than they save.
+	maxRawWait = time.Millisecond
+	// Writes that are further apart than rareWrites cost too little CPU time to matter.
+	rareWrites = 10 * time.Millisecond
+	// lightLoad is the number of busy processors, the committer's included, below which the process can spare one.
+	lightLoad  = 0.7
+	loadWindow = 40 * time.Millisecond
 )
 
-// LightLoad is the number of busy processors below which the committer may keep one while it waits. It is a variable only
-// so that tests can force either strategy.
-var LightLoad = 0.7
+// ForceLight replaces the measured load unless it is nil, so that engine/proof can test either strategy.
+var ForceLight *bool
 
 // writeAlone does a group's only write, which is durable, and waits for it.
 //
@@ -28,12 +30,12 @@ func (c *commitQueue) writeAlone(write operation, r request) {
 	if began.Sub(c.load.since) >= loadWindow {
 		c.load.endWindow(began, c.q.processTime(), runtime.GOMAXPROCS(0))
 	}
-	if c.load.light && !c.noRaw {
+	if c.load.light && c.hasRaw {
 		r.async = true
 		c.push(write, r)
 		if c.unsent > 0 {
-			n, err := c.q.submitRaw() // After an error, drain submits again.
-			c.unsent, c.inFlight, c.noRaw = c.unsent-n, c.inFlight+n, errors.Is(err, syscall.EINVAL)
+			n, _ := c.q.submitRaw() // After an error, drain submits again.
+			c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
 		}
 		c.drain()
 	} else {
@@ -42,18 +44,25 @@ func (c *commitQueue) writeAlone(write operation, r request) {
 		write.res = c.q.writeNow(r)
 		c.ops = append(c.ops, write)
 	}
+	c.load.writes++
 	c.load.waited += time.Since(began)
 }
 
-// load tells whether the process had a processor to spare in the last window.
+// load tells whether the last window had frequent, fast writes, and a processor to spare.
 type load struct {
 	light  bool
 	since  time.Time     // the start of the current window
 	cpu    time.Duration // of the process, until then
-	waited time.Duration // for lone writes, since then
+	writes int           // lone writes since then
+	waited time.Duration // their total duration
 }
 
 func (l *load) endWindow(now time.Time, cpu time.Duration, processors int) {
-	busy := float64(cpu-l.cpu+l.waited) / float64(now.Sub(l.since))
-	*l = load{light: processors > 1 && busy < LightLoad, since: now, cpu: cpu}
+	elapsed, writes := now.Sub(l.since), time.Duration(l.writes)
+	frequent, fast := elapsed < writes*rareWrites, l.waited < writes*maxRawWait
+	spare := processors > 1 && float64(cpu-l.cpu+l.waited) < lightLoad*float64(elapsed)
+	*l = load{light: frequent && fast && spare, since: now, cpu: cpu}
+	if ForceLight != nil {
+		l.light = *ForceLight
+	}
 }

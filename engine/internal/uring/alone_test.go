@@ -44,7 +44,7 @@ func testLoneWrite(t *testing.T, light bool) {
 			}
 			return res
 		}
-		q, op := &commitQueue{q: ring, load: fixedLoad(light)}, disk.WriteOp{File: f, Bufs: [][]byte{make([]byte, whole)}, Durable: true}
+		q, op := &commitQueue{q: ring, hasRaw: true, load: fixedLoad(light)}, disk.WriteOp{File: f, Bufs: [][]byte{make([]byte, whole)}, Durable: true}
 		q.Write(&op)
 		q.Wait()
 		if !errors.Is(op.Err, want.err) || synced != want.repeated || (ring.peak > 0) != light {
@@ -58,17 +58,19 @@ func testLoneWrite(t *testing.T, light bool) {
 
 func TestLightLoad(t *testing.T) {
 	for name, c := range map[string]struct {
-		cpu, waited time.Duration // in 100 ns
-		processors  int
-		light       bool
+		cpu, waited        time.Duration // milliseconds in one second
+		writes, processors int
+		light              bool
 	}{
-		"a few small requests": {25, 25, 2, true},
-		"the only processor":   {25, 25, 1, false},
-		"busy consumers":       {150, 5, 2, false},
-		"a producer that waits for each acknowledgement": {15, 80, 8, false},
+		"small requests":     {250, 250, 500, 2, true},
+		"the only processor": {250, 250, 500, 1, false},
+		"busy consumers":     {1500, 250, 500, 2, false},
+		"a closed loop":      {150, 800, 2000, 8, false},
+		"rare requests":      {5, 5, 10, 2, false},
+		"a network volume":   {100, 300, 200, 2, false},
 	} {
-		l := load{since: time.Unix(1, 0), cpu: time.Hour, waited: c.waited}
-		l.endWindow(time.Unix(1, 100), time.Hour+c.cpu, c.processors)
+		l := load{since: time.Unix(1, 0), cpu: time.Hour, writes: c.writes, waited: c.waited * time.Millisecond}
+		l.endWindow(time.Unix(2, 0), time.Hour+c.cpu*time.Millisecond, c.processors)
 		if l.light != c.light || l.waited != 0 {
 			t.Errorf("%s: %+v", name, l)
 		}

@@ -36,7 +36,8 @@ func (s *FS) NewQueue() disk.Queue {
 		return disk.NewQueue(s.FS)
 	}
 	q.allowWorkers(commitWorkers)
-	return &commitQueue{q: q, onFailure: onFailure}
+	_, err = q.submitRaw() // With nothing to submit, this only probes the kernel.
+	return &commitQueue{q: q, onFailure: onFailure, hasRaw: err == nil}
 }
 
 // openFenced opens a ring that holds the fence, unless that is nil.
@@ -68,7 +69,7 @@ type commitQueue struct {
 	onFailure func(error)
 	off       bool // the ring has failed (U7)
 	locked    bool // the owner is locked to its thread
-	noRaw     bool // the kernel lacks submitRaw
+	hasRaw    bool // the kernel supports submitRaw
 	load      load
 
 	ops      []operation // since the last drain; the index is the tag

@@ -56,7 +56,7 @@ type queue interface {
 	wait() error
 	// waitFor blocks the thread until there are n completions, and may return early. It ignores deadline and stop.
 	waitFor(n int) error
-	// submitRaw is submit and a wait of at most maxRawWait for one completion, in a system call that bypasses the Go
+	// submitRaw is submit and a wait of at most maxRawWait for the completions, in a system call that bypasses the Go
 	// scheduler. The requests must be async. Error: EINVAL before Linux 5.11.
 	submitRaw() (int, error)
 	// writeNow does a durable write by a system call, and returns what its completion would.

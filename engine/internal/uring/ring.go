@@ -19,7 +19,7 @@ import (
 // Built reports whether the program was built with io_uring.
 const Built = true
 
-// ring implements queue with giouring. It uses only setup and exit, the plain enter and register calls, SQE fetch,
+// ring implements queue with giouring. It uses only setup and exit, the plain enter and register calls, SQE fetch, publish,
 // submit, CQ peek and advance, and the preparation of reads, writes and fsyncs. The rest of giouring is unsafe: it keeps
 // stale SQE flags, passes 8-byte values where the kernel reads 4, drops errors, and passes addresses of movable stack
 // memory.
@@ -148,7 +148,8 @@ func publish(*giouring.Ring) uint32
 func (r *ring) submitRaw() (int, error) {
 	r.rawWait = [2]int64{0, int64(maxRawWait)}
 	arg := [3]uint64{2: uint64(uintptr(unsafe.Pointer(&r.rawWait)))} // io_uring_getevents_arg without a signal mask
-	n, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.g.RingFd()), uintptr(publish(r.g)), 1,
+	pending := uintptr(publish(r.g))
+	n, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.g.RingFd()), pending, pending,
 		uintptr(giouring.EnterGetEvents|giouring.EnterExtArg), uintptr(unsafe.Pointer(&arg)), unsafe.Sizeof(arg))
 	if errno != 0 { // Once a request is consumed, the kernel reports neither a timeout nor a signal.
 		return 0, errno
