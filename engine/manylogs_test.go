@@ -32,9 +32,11 @@ func busyOptions(fs disk.FS) Options {
 	return o
 }
 
-func newBusyLogs(t *testing.T) *busyLogs {
+func newBusyLogs(t *testing.T) *busyLogs { return newBusyLogsWith(t, busyOptions) }
+
+func newBusyLogsWith(t *testing.T, options func(disk.FS) Options) *busyLogs {
 	x := &busyLogs{t: t, mem: disk.NewMem(), syncs: map[time.Time]int{}}
-	x.e = mustOpen(t, busyOptions(disk.Inject(x.mem, func(op disk.Op, name string) error {
+	x.e = mustOpen(t, options(disk.Inject(x.mem, func(op disk.Op, name string) error {
 		if op == "sync" && strings.HasSuffix(name, ".log") {
 			x.mu.Lock()
 			defer x.mu.Unlock()
@@ -102,6 +104,22 @@ func TestACheckpointOfManyLogsIsNoBurst(t *testing.T) {
 		defer x.mu.Unlock()
 		if len(x.syncs) < 15 {
 			t.Errorf("the syncs fell into only %d periods: %v", len(x.syncs), x.syncs)
+		}
+	})
+}
+
+func TestACheckpointOfASmallCommitLogDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newBusyLogsWith(t, func(fs disk.FS) Options {
+			o := busyOptions(fs)
+			o.CommitFileBytes, o.CommitFiles = 6<<20, 2
+			return o
+		})
+		x.appendUntil(func() bool { return x.batches == 400 })
+		x.e.checkpoints.request()
+		synctest.Wait()
+		if written, _ := x.writtenBytes(); written < 4e6 || x.e.committer.Short() {
+			t.Errorf("the checkpoint has written %d bytes; urgent: %t", written, x.e.committer.Short())
 		}
 	})
 }

@@ -26,6 +26,8 @@ const (
 	roomDivisor = 4
 	// pendingPoll is how often a checkpoint that waits for the segment writer checks its progress, and the urgency.
 	pendingPoll = 10 * time.Millisecond
+	// maxPendingWait is how long it waits at most.
+	maxPendingWait = 2 * maxWriteDelay
 
 	// Space is short if less than spareBytes, plus spareSeconds of the current load, is free beyond the reserve.
 	spareBytes         = 256 << 20

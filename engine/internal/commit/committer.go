@@ -487,8 +487,9 @@ func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 	c.sinceFull += disk.PageUp(frameBytes) + placed/2
 	logged := int64(c.at) - int64(c.covered.Load())
 	limit := c.o.FileBytes
-	if now := c.smallest.Load(); logged > now { // the files have not grown to their full size
-		limit = now
+	if now := c.smallest.Load(); logged > now {
+		// The files may not have grown to their full size. Once larger ones follow, a small one need not be recycled early.
+		limit = min(max(now, c.Room()/4), limit)
 	}
 	due := logged+c.placed.Add(placed)/2 > limit && c.sinceFull > limit/4
 	// Asking again during a long checkpoint would start a needless second one.
