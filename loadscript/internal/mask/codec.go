@@ -2,10 +2,13 @@ package mask
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/wire/schema"
@@ -76,13 +79,49 @@ func (c *Codec) format() schema.Type {
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
 
-// message identifies the schema and the message of the current Protobuf data. It is empty for other formats.
-func (c *Codec) message() string {
-	if c.format() != schema.Protobuf {
+// version identifies the schema of the current data, with its Protobuf message. It is empty without a schema.
+func (c *Codec) version() string {
+	if c.schema == nil {
 		return ""
+	}
+	if c.format() != schema.Protobuf {
+		return c.frame.String()
 	}
 	name, _ := c.schema.RecordName(c.frame) // The data was decoded with that message.
 	return c.frame.String() + " " + name
+}
+
+// fields returns the fields of the current document, with the text in their binary data.
+func (c *Codec) fields(root *fieldPath) []field {
+	list := appendFields(nil, c.document, root, 0, 0)
+	for i := range list {
+		if data := c.binary(list[i].text); len(data) >= minCopy && isText(data) {
+			list[i].text = data
+		}
+	}
+	return list
+}
+
+// binary returns the bytes for which a string of the document can stand, or nil if they are the string's own. Protobuf
+// writes bytes in base64, and Avro with one character for each.
+func (c *Codec) binary(text []byte) (data []byte) {
+	switch c.format() {
+	case schema.Protobuf:
+		if data, err := base64.StdEncoding.AppendDecode(nil, text); err == nil {
+			return data
+		}
+	case schema.Avro:
+		if utf8.RuneCount(text) == len(text) {
+			return nil
+		}
+		for _, r := range string(text) {
+			if r > unicode.MaxLatin1 {
+				return nil
+			}
+			data = append(data, byte(r))
+		}
+	}
+	return data
 }
 
 // Decode makes the record's part the current document.

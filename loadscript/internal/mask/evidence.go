@@ -21,8 +21,8 @@ type evidence struct {
 	originals kinds
 	// distinct holds the fields that a record has beside the rule's field, with other data. They are not its other name.
 	distinct map[fieldID]bool
-	// declaring holds the Protobuf messages that are known to declare the rule's field.
-	declaring map[string]bool
+	// populated holds each Codec.version in which a record has data in the rule's field.
+	populated map[string]bool
 	// candidates holds the fields that remain where the rule's field has no data, with the first such record.
 	candidates map[candidate]position
 	// positional holds the kinds of data that remain in a part that only a schema ID gives its field names.
@@ -40,10 +40,10 @@ type candidate struct {
 	id       fieldID
 	contains kinds
 	sameName bool
-	// absent says that the record lacks the rule's field, as opposed to having it null or empty.
+	// absent says that the record lacks the rule's field, as opposed to having it null, empty or unset.
 	absent bool
-	// message is the record's Protobuf message, if that lacks the first name of the path.
-	message string
+	// version is the Codec.version of the part with the rule's field.
+	version string
 }
 
 type position struct {
@@ -89,7 +89,7 @@ func (m *Masker) sections(r *capture.Record) (list []section) {
 	add := func(s section, data []byte, dropped bool) {
 		root := &fieldPath{name: s.part.String() + s.header}
 		if s.codec != nil {
-			s.fields = appendFields(nil, s.codec.document, root, 0, 0)
+			s.fields = s.codec.fields(root)
 		} else if isBinaryInteger(data) {
 			s.fields = []field{{path: root, text: decimal(data), kind: kindNumber}}
 		} else if len(data) > 0 {
@@ -119,8 +119,10 @@ type match struct {
 	originals map[string]bool
 	// lacking holds the fields of the array elements that lack the rule's field.
 	lacking map[*field]bool
-	// message is as in candidate.
-	message string
+	// version is as in candidate.
+	version string
+	// unset says that a Protobuf message lacks the first name of the path, as it does if that field is not set.
+	unset bool
 }
 
 // survey adds a record that m has just masked, given as it was before, to the evidence of each rule.
@@ -165,6 +167,10 @@ func (rule *activeRule) locate(sections []section, texts *recurrences) match {
 				texts.addOriginal(&s.fields[i], rule)
 				rule.originals |= s.fields[i].is()
 				text := string(bytes.ToLower(s.fields[i].text))
+				// A schema gives a number without a value the default 0.
+				if text == "0" && s.codec != nil && s.codec.schema != nil {
+					continue
+				}
 				for _, word := range append(strings.Fields(text), text) {
 					found.originals[word] = true
 				}
@@ -174,7 +180,7 @@ func (rule *activeRule) locate(sections []section, texts *recurrences) match {
 			remove(0, len(s.fields))
 			continue
 		}
-		document, message := s.codec.document, s.codec.message()
+		document := s.codec.document
 		e := edit{format: s.codec.format(), element: document}
 		e.with = func(dst, value []byte) []byte {
 			remove(within(s.fields, document, value))
@@ -184,9 +190,7 @@ func (rule *activeRule) locate(sections []section, texts *recurrences) match {
 		elements := map[int]int{}
 		e.lacks = func(depth int) {
 			// Further down, the object may be a map, whose keys no schema declares.
-			if depth == 0 {
-				found.message = message
-			}
+			found.unset = found.unset || (depth == 0 && e.format == schema.Protobuf)
 			from, to := within(s.fields, document, e.element)
 			elements[from] = max(elements[from], to)
 		}
@@ -196,8 +200,8 @@ func (rule *activeRule) locate(sections []section, texts *recurrences) match {
 				found.lacking[&s.fields[i]] = true
 			}
 		}
-		if e.found && message != "" {
-			rule.declaring[message] = true
+		if found.version = s.codec.version(); len(found.originals) > 0 {
+			rule.populated[found.version] = true
 		}
 	}
 	return found
@@ -213,7 +217,7 @@ func (rule *activeRule) addRemaining(f *field, m *match, at position) {
 		return
 	}
 	distance := f.path.distance(rule.field())
-	c := candidate{id: id, contains: f.contains(), sameName: distance >= 0, absent: rule.absent, message: m.message}
+	c := candidate{id: id, contains: f.contains(), sameName: distance >= 0, absent: rule.absent && !m.unset, version: m.version}
 	// A change event has one column as both before.name and after.name, so different data there proves nothing.
 	parallel := distance > 0 && distance == strings.Count(rule.Path, ".") && !rule.AllowCopies
 	if !parallel && rule.distinct[id] {
@@ -232,7 +236,8 @@ func (rule *activeRule) checkAbsences(originals kinds) error {
 	var doubtful []position
 	for c, at := range rule.candidates {
 		possible := originals & kindAddress
-		if c.absent && !rule.declaring[c.message] {
+		// A compatible rename keeps the old field in the schema, and leaves it null, empty or 0.
+		if c.absent || (c.version != "" && !rule.populated[c.version]) {
 			possible = cmp.Or(originals, ^kinds(0))
 		}
 		if !rule.distinct[c.id] && (c.sameName || c.contains&possible != 0) {

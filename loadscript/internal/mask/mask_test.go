@@ -34,6 +34,12 @@ var definitions = map[byte]registryclient.Version{
 	6: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { oneof o { string name = 1; string team = 2; } }`},
 	7: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string who = 1; }`},
 	8: {Schema: `{"type":"record","name":"R","fields":[{"name":"email","type":"string"},{"name":"b","type":"string"},{"name":"n","type":"int"}]}`},
+
+	11: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]}]}`},
+	12: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]},{"name":"who","type":"bytes"}]}`},
+	13: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; int32 n = 3; }`},
+	14: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; bytes who = 2; int32 n = 3; int32 m = 4; }`},
+	15: {Schema: `{"type":"record","name":"R","fields":[{"name":"n","type":"int","default":0},{"name":"m","type":"long"}]}`},
 }
 
 func masker(t testing.TB, paths string) *Masker {
@@ -57,42 +63,47 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"arrays":       {paths: "value.a.b", value: `[{"a":[{"b":["$",null]},null]}]`, want: `[{"a":[{"b":["$",null]},null]}]`},
 	"nested arrays": {paths: "value.a.b?=0", value: `{"b":1,"a":[{"b":[1]}, {"c":2},[{"b":"x\""}],[]]}`,
 		want: `{"b":1,"a":[{"b":0}, {"c":2},[{"b":0}],[]]}`},
-	"a dotted name":    {paths: "value.a.b", value: `{"a.b":"$"}`, want: `{"a.b":"$"}`},
-	"a wildcard":       {paths: "value.*", value: `{"a":"$","b":true}`, want: `{"a":"$","b":false}`},
-	"a constant":       {paths: "value.a={}", value: `{"a":{"$":1}}`, want: `{"a":{}}`},
-	"optional":         {paths: "value.email? header.h? u:value.n", value: `{"n":1}`, want: `{"n":1}`},
-	"a tombstone":      {paths: "t:key value.email", key: "$", want: "$"},
-	"all parts":        {paths: "key.k header.user value", key: `{"k":"$"}`, value: `"$"`, header: "User=$", want: `{"k":"$"}"$"$`},
-	"an Avro key":      {paths: "key", key: id + "\x05\x1a$", want: id + "\x05\x38$"},
-	"ambiguous scalar": {value: id + "\x01\x02\x1a$", want: id + "\x01\x02\x38$"},
-	"ambiguous record": {paths: "value.email?", value: id + "\x04\x04\x1a$", want: id + "\x04\x04\x38$"},
-	"undeclared field": {value: id + "\x02\x02\x02\x0a\x0d$\x12\x0d$", want: id + "\x02\x02\x02\x0a\x1c$"},
-	"ID in a header":   {value: "\x0a\x0d$", header: schema.ValueHeader + "=" + id + "\x02\x02\x02", want: "\x0a\x1c$" + id + "\x02\x02\x02"},
-	"invalid before":   {value: id + "\x03" + `{"email":"$"}`, want: id + "\x03" + `{"email":"$"}`},
-	"invalid after":    {value: id + "\x03" + `{"email":"$","n":1}`, refusal: "does not match the schema 3"},
-	"truncated JSON":   {value: `{"email":"$"`, refusal: "not a JSON"},
-	"two documents":    {value: `{"email":""}{"email":"$"}`, refusal: "not a JSON"},
-	"embedded JSON":    {paths: "value.a.email?", value: `{"a":"{\"email\":\"$\"}"}`, refusal: "inside a string"},
-	"an object":        {value: `{"email":{"$":1}}`, refusal: "is an object"},
-	"too deep":         {value: strings.Repeat("[", 99) + `{"email":"$"}` + strings.Repeat("]", 99), refusal: "nested"},
-	"too many":         {value: `{"email":[` + strings.Repeat(`"$",`, 15000) + "0]}", refusal: "too many"},
-	"unknown schema":   {value: id + "\x09\x1a$", refusal: "--schema-registry"},
-	"corrupt Avro":     {value: id + "\x01\x02\x02$", refusal: "does not match its schema 1"},
-	"both rows":        {paths: "value.a.e value.b.e", value: `{"b":{"e":"$"},"a":null}`, want: `{"b":{"e":"$"},"a":null}`},
-	"unrelated names":  {paths: "value.a.e? value.a.f", value: `{"e":"f","a":null}`, want: `{"e":"f","a":null}`},
-	"copy in capitals": {key: "Ada@Real.test", value: `{"email":"$"}`, refusal: "the key has a copy"},
-	"escaped copy":     {key: `{"n":"Jos\u00e9 \/ real"}`, value: `{"email":"José / real"}`, refusal: "the key has a copy"},
-	"copy in a URL":    {value: `{"email":"$","url":"/?u=ada%40real.test"}`, refusal: "the value has a copy"},
-	"a similar name":   {paths: "value.customer=0", value: `{"customer":"Customer"}`, want: `{"customer":0}`},
-	"copy in a field":  {value: `{"email":"$","note":"to $"}`, refusal: "the value has a copy"},
-	"copy in the key":  {key: "$", value: `{"email":"$"}`, refusal: "the key has a copy"},
-	"in an Avro key":   {key: id + "\x05\x08real", value: `{"email":"real"}`, refusal: "the key has a copy"},
-	"of a binary key":  {paths: "key", key: "\x01\x00\x00\x00", value: `{"id":16777216}`, refusal: "the value has a copy"},
-	"of an object":     {paths: "value.a=null", key: "$", value: `{"a":{"b":["$"]}}`, refusal: "the key has a copy"},
-	"a short copy":     {value: `{"email":"real","b":"real"}`, refusal: "the value has a copy"},
-	"a short name":     {paths: "value.a=0", value: `{"a":"user","user":"users"}`, want: `{"a":0,"user":"users"}`},
-	"keys of a map":    {paths: "value.*", value: `{"$":1}`, refusal: "keys of a map"},
-	"copy in a header": {header: "h=$", value: `{"email":"$"}`, refusal: "header number 1 has a copy"},
+	"a dotted name":     {paths: "value.a.b", value: `{"a.b":"$"}`, want: `{"a.b":"$"}`},
+	"a wildcard":        {paths: "value.*", value: `{"a":"$","b":true}`, want: `{"a":"$","b":false}`},
+	"a constant":        {paths: "value.a={}", value: `{"a":{"$":1}}`, want: `{"a":{}}`},
+	"optional":          {paths: "value.email? header.h? u:value.n", value: `{"n":1}`, want: `{"n":1}`},
+	"a tombstone":       {paths: "t:key value.email", key: "$", want: "$"},
+	"all parts":         {paths: "key.k header.user value", key: `{"k":"$"}`, value: `"$"`, header: "User=$", want: `{"k":"$"}"$"$`},
+	"an Avro key":       {paths: "key", key: id + "\x05\x1a$", want: id + "\x05\x38$"},
+	"ambiguous scalar":  {value: id + "\x01\x02\x1a$", want: id + "\x01\x02\x38$"},
+	"ambiguous record":  {paths: "value.email?", value: id + "\x04\x04\x1a$", want: id + "\x04\x04\x38$"},
+	"undeclared field":  {value: id + "\x02\x02\x02\x0a\x0d$\x12\x0d$", want: id + "\x02\x02\x02\x0a\x1c$"},
+	"ID in a header":    {value: "\x0a\x0d$", header: schema.ValueHeader + "=" + id + "\x02\x02\x02", want: "\x0a\x1c$" + id + "\x02\x02\x02"},
+	"invalid before":    {value: id + "\x03" + `{"email":"$"}`, want: id + "\x03" + `{"email":"$"}`},
+	"invalid after":     {value: id + "\x03" + `{"email":"$","n":1}`, refusal: "does not match the schema 3"},
+	"truncated JSON":    {value: `{"email":"$"`, refusal: "not a JSON"},
+	"two documents":     {value: `{"email":""}{"email":"$"}`, refusal: "not a JSON"},
+	"embedded JSON":     {paths: "value.a.email?", value: `{"a":"{\"email\":\"$\"}"}`, refusal: "inside a string"},
+	"an object":         {value: `{"email":{"$":1}}`, refusal: "is an object"},
+	"too deep":          {value: strings.Repeat("[", 99) + `{"email":"$"}` + strings.Repeat("]", 99), refusal: "nested"},
+	"too many":          {value: `{"email":[` + strings.Repeat(`"$",`, 15000) + "0]}", refusal: "too many"},
+	"unknown schema":    {value: id + "\x09\x1a$", refusal: "--schema-registry"},
+	"corrupt Avro":      {value: id + "\x01\x02\x02$", refusal: "does not match its schema 1"},
+	"both rows":         {paths: "value.a.e value.b.e", value: `{"b":{"e":"$"},"a":null}`, want: `{"b":{"e":"$"},"a":null}`},
+	"unrelated names":   {paths: "value.a.e? value.a.f", value: `{"e":"f","a":null}`, want: `{"e":"f","a":null}`},
+	"copy in capitals":  {key: "Ada@Real.test", value: `{"email":"$"}`, refusal: "the key has a copy"},
+	"escaped copy":      {key: `{"n":"Jos\u00e9 \/ real"}`, value: `{"email":"José / real"}`, refusal: "the key has a copy"},
+	"copy in a URL":     {value: `{"email":"$","url":"/?u=ada%40real.test"}`, refusal: "the value has a copy"},
+	"a similar name":    {paths: "value.customer=0", value: `{"customer":"Customer"}`, want: `{"customer":0}`},
+	"copy in a field":   {value: `{"email":"$","note":"to $"}`, refusal: "the value has a copy"},
+	"copy in the key":   {key: "$", value: `{"email":"$"}`, refusal: "the key has a copy"},
+	"in an Avro key":    {key: id + "\x05\x08real", value: `{"email":"real"}`, refusal: "the key has a copy"},
+	"of a binary key":   {paths: "key", key: "\x01\x00\x00\x00", value: `{"id":16777216}`, refusal: "the value has a copy"},
+	"of an object":      {paths: "value.a=null", key: "$", value: `{"a":{"b":["$"]}}`, refusal: "the key has a copy"},
+	"a short copy":      {value: `{"email":"real","b":"real"}`, refusal: "the value has a copy"},
+	"a short name":      {paths: "value.a=0", value: `{"a":"user","user":"users"}`, want: `{"a":0,"user":"users"}`},
+	"keys of a map":     {paths: "value.*", value: `{"$":1}`, refusal: "keys of a map"},
+	"in an Avro long":   {paths: "key", key: "16777216", value: id + "\x08\x00\x00\x80\x80\x80\x10", refusal: "the value has a copy"},
+	"in Avro bytes":     {paths: "value.name", value: id + "\x0c\x02\x14José real\x14José real", refusal: "the value has a copy"},
+	"in Protobuf bytes": {paths: "value.name", value: id + "\x0e\x00\x0a\x0d$\x12\x0e\x00$", refusal: "the value has a copy"},
+	"of Protobuf bytes": {paths: "value.who", key: "$", value: id + "\x0e\x00\x12\x0d$", refusal: "the key has a copy"},
+	"its own constant":  {paths: `value.name="Besançon-Est"`, value: id + "\x0b\x02\x1aBesançon-Est", want: id + "\x0b\x02\x1aBesançon-Est"},
+	"copy in a header":  {header: "h=$", value: `{"email":"$"}`, refusal: "header number 1 has a copy"},
 }
 
 func expand(text string) []byte { return []byte(strings.ReplaceAll(text, "$", address)) }
@@ -110,6 +121,15 @@ func TestARecordIsMaskedOrRefused(t *testing.T) {
 		if got != strings.ReplaceAll(c.want, "$", pseudonym) || !strings.Contains(said, cmp.Or(c.refusal, "<nil>")) || strings.Contains(said, "real") {
 			t.Errorf("%s: got %.200q, %v", name, got, err)
 		}
+	}
+}
+
+func TestARenewedIDMayRemainIfItLooksLikeBase64(t *testing.T) {
+	const original = "QAAA00000001" // It decodes to bytes that start with @.
+	m := masker(t, "value.name")
+	m.rules[0].NewID = true
+	if err := m.Apply(&capture.Record{Value: []byte(id + "\x0e\x00\x0a\x0c" + original + "\x12\x09@\x00\x00\xd3\x4d\x34\xd3\x4d\x35")}); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
+	"github.com/streambus/streambus/wire/schema"
 )
 
 // Options configures a Masker.
@@ -65,7 +66,7 @@ func New(o Options) *Masker {
 	}
 	for i, r := range o.Rules {
 		m.rules[i] = activeRule{Rule: r, evidence: evidence{
-			distinct: map[fieldID]bool{}, declaring: map[string]bool{}, candidates: map[candidate]position{},
+			distinct: map[fieldID]bool{}, populated: map[string]bool{}, candidates: map[candidate]position{},
 		}}
 	}
 	for _, deferred := range []bool{false, true} {
@@ -148,7 +149,10 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, 
 	}
 	for i, rule := range rules {
 		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte {
-			return m.replace(rule, dst, value)
+			start := len(dst)
+			dst = m.replace(rule, dst, value)
+			m.rememberBinary(rule, c, Text(value), dst[start:])
+			return dst
 		}}
 		c.edit(&e, rule.Path)
 		if e.err != nil {
@@ -259,6 +263,14 @@ func (m *Masker) remember(rule *activeRule, text, replacement []byte) {
 	}
 }
 
+// rememberBinary remembers the bytes for which a replaced string can stand. An ID that is base64 by chance decodes to
+// noise, in which an @ is no address.
+func (m *Masker) rememberBinary(rule *activeRule, c *Codec, text, replacement []byte) {
+	if data := c.binary(text); len(data) >= minCopy && (!rule.NewID || isText(data)) && !bytes.Contains(replacement, text) {
+		m.remember(rule, data, replacement)
+	}
+}
+
 // findCopies enforces M2.
 func (m *Masker) findCopies(r *capture.Record, remaining [capture.Parts][]byte) error {
 	if len(m.originals) == 0 {
@@ -272,19 +284,47 @@ func (m *Masker) findCopies(r *capture.Record, remaining [capture.Parts][]byte) 
 			return errCopy("the "+capture.Part(p).String(), rule)
 		}
 	}
-	// The codec still has the document of a key that was masked.
-	key := m.codecs[capture.Key]
-	if len(remaining[capture.Key]) > 0 && (len(m.byPart[capture.Key]) > 0 || key.Decode(r) == nil) {
-		for _, f := range scalars(key.document) {
-			if rule := m.copyIn(f.text); rule != nil {
-				return errCopy("the key", rule)
-			}
+	for p, c := range m.codecs {
+		// The codec still has the document of a part that was masked.
+		masked := len(m.byPart[p]) > 0
+		if len(remaining[p]) == 0 || (!masked && c.Decode(r) != nil) {
+			continue
+		}
+		if rule := m.copyInFields(c, masked); rule != nil {
+			return errCopy("the "+c.part.String(), rule)
 		}
 	}
 	for i, h := range r.Headers {
 		rule := cmp.Or(m.copyIn(h.Name), m.copyIn(h.Value))
 		if rule != nil && !m.dropsHeader(h.Name) {
 			return errCopy(fmt.Sprint("header number ", i+1), rule)
+		}
+	}
+	return nil
+}
+
+// copyInFields returns a rule whose original only decoding shows in the codec's document, or nil. searched says that
+// copyIn has seen the document itself, and not its encoding.
+func (m *Masker) copyInFields(c *Codec, searched bool) *activeRule {
+	isKey := c.part == capture.Key
+	if !isKey && c.format() == schema.JSON {
+		return nil
+	}
+	if !isKey && !searched {
+		if rule := m.copyIn(c.document); rule != nil {
+			return rule
+		}
+	}
+	for _, f := range scalars(c.document) {
+		var rule *activeRule
+		if isKey {
+			rule = m.copyIn(f.text)
+		}
+		if data := c.binary(f.text); rule == nil && len(data) >= minCopy {
+			rule = m.copyIn(data)
+		}
+		if rule != nil {
+			return rule
 		}
 	}
 	return nil
