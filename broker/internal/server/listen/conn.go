@@ -278,9 +278,7 @@ func (c *conn) deadline(d time.Duration) {
 	c.timeout.Set(at)
 }
 
-func (c *conn) armBody(left int) {
-	c.deadline(c.s.o.BodyTimeout + time.Duration(left>>17)*time.Second)
-}
+func (c *conn) armBody() { c.deadline(c.s.o.BodyTimeout) }
 
 // dispatch passes one request to the session and queues its response. The queue's capacity is the in-flight limit.
 func (c *conn) dispatch(f *Frame) error {

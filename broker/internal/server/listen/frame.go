@@ -73,11 +73,11 @@ type frameReader struct {
 	r        io.Reader
 	limit    int
 	budget   *frameBudget
-	arm      func(left int) // sets the deadline for reading that many bytes
-	protocol string         // the listener's security.protocol
-	largest  int            // largest complete frame so far; that much may be reserved at once for the next
-	spare    atomic.Bool    // see reservation.takeSmall
-	prefix   [4]byte        // a field, to avoid an allocation
+	arm      func()      // sets the deadline for the next minProgress bytes
+	protocol string      // the listener's security.protocol
+	largest  int         // largest complete frame so far; that much may be reserved at once for the next
+	spare    atomic.Bool // see reservation.takeSmall
+	prefix   [4]byte     // a field, to avoid an allocation
 }
 
 // next reads one frame. It reserves memory for a large frame in steps as the bytes arrive, except up to a size that the
@@ -129,16 +129,16 @@ func (fr *frameReader) fill(ctx context.Context, f *Frame, n int) error {
 	return nil
 }
 
-// maxReadStep is how much of a frame is read under one deadline, so that a client that stalls in a large frame does not
-// hold its memory for the whole frame's timeout.
-const maxReadStep = 1 << 20
+// minProgress is how much of a frame must arrive under one deadline. A client that stalls or trickles then loses the
+// frame's memory, while one on a slow link keeps its connection, and with it the unread requests with acks=0.
+const minProgress = 64 << 10
 
 // read fills b.
 func (fr *frameReader) read(b []byte) error {
 	for len(b) > 0 {
-		n := min(len(b), maxReadStep)
-		fr.arm(n)
-		if _, err := io.ReadFull(fr.r, b[:n]); err != nil {
+		fr.arm()
+		n, err := io.ReadAtLeast(fr.r, b, min(len(b), minProgress))
+		if err != nil {
 			return noEOF(err)
 		}
 		b = b[n:]

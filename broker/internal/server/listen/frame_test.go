@@ -6,12 +6,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,7 +31,7 @@ func TestFramesReuseMemory(t *testing.T) {
 		for range 2 + rounds*frames {
 			all = append(all, bytes.NewReader(one))
 		}
-		fr := &frameReader{r: io.MultiReader(all...), limit: 100 << 20, budget: newFrameBudget(100 << 20), arm: func(int) {}}
+		fr := &frameReader{r: io.MultiReader(all...), limit: 100 << 20, budget: newFrameBudget(100 << 20), arm: func() {}}
 		next := func() {
 			f, err := fr.next(context.Background())
 			if err != nil || len(f.Body) != size {
@@ -64,21 +66,39 @@ func TestFramesReuseMemory(t *testing.T) {
 	}
 }
 
-// Each step of a large frame has its own deadline.
-func TestLargeFramesHaveStepDeadlines(t *testing.T) {
-	const size = 50 << 20
+// pacedReader delivers a kilobyte at a time at a fixed rate, on a simulated clock.
+type pacedReader struct {
+	r             io.Reader
+	rate          int // bytes per second
+	now, deadline time.Duration
+}
+
+func (p *pacedReader) Read(b []byte) (int, error) {
+	n, err := p.r.Read(b[:min(len(b), 1000)])
+	if p.now += time.Duration(n) * time.Second / time.Duration(p.rate); p.now > p.deadline {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return n, err
+}
+
+func (p *pacedReader) arm() { p.deadline = p.now + 30*time.Second }
+
+// A slow link may take minutes for a frame, but a trickle must not hold the frame's memory.
+func TestFrameDeadlineFollowsProgress(t *testing.T) {
+	const size = 4 << 20
 	frame := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
-	for _, largest := range []int{0, size} {
-		most, all := 0, 0
-		fr := &frameReader{r: bytes.NewReader(frame), limit: size, budget: newFrameBudget(4 * size), largest: largest,
-			arm: func(n int) { most, all = max(most, n), all+n }}
-		f, err := fr.next(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.Release()
-		if most > maxReadStep || all != size {
-			t.Errorf("largest step under one deadline: %d bytes; all steps: %d", most, all)
+	for rate, want := range map[int]error{20_000: nil, 2500: nil, 2000: os.ErrDeadlineExceeded} {
+		for _, largest := range []int{0, size} {
+			link := &pacedReader{r: bytes.NewReader(frame), rate: rate}
+			link.arm()
+			fr := &frameReader{r: link, limit: size, budget: newFrameBudget(4 * size), largest: largest, arm: link.arm}
+			f, err := fr.next(t.Context())
+			if err == nil {
+				f.Release()
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("%d bytes per second after a frame of %d bytes: got %v, want %v", rate, largest, err, want)
+			}
 		}
 	}
 }
@@ -103,7 +123,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte, chunk uint16) {
 		const limit, most = 16 << 20, 64 << 20
 		b := newFrameBudget(most)
-		fr := &frameReader{r: &chunkedReader{bytes.NewReader(in), int(chunk)}, limit: limit, budget: b, arm: func(int) {}}
+		fr := &frameReader{r: &chunkedReader{bytes.NewReader(in), int(chunk)}, limit: limit, budget: b, arm: func() {}}
 		for rest := in; ; {
 			got, err := fr.next(context.Background())
 			n := int64(-1)

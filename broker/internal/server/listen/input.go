@@ -33,7 +33,10 @@ type input struct {
 	err      error
 }
 
-const readAhead = 4 << 10
+const (
+	readAhead   = 4 << 10
+	maxReadStep = 1 << 20 // bounds the time of one system call, which bypasses the scheduler
+)
 
 var buffers = sync.Pool{New: func() any { return new([readAhead]byte) }}
 

@@ -461,7 +461,7 @@ func TestSlowAndIdleClientsAreDisconnected(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			c.o.MaxRequestBytes = 1 << 17 // the body's deadline grows with its size
+			c.o.MaxRequestBytes = 1 << 17
 			if name == "over the limit" {
 				c.o.MaxRequestBytes = 100
 			}

@@ -55,7 +55,7 @@ type Options struct {
 	BudgetBytes     int64         // for in-flight requests of all connections; default 512 MiB
 	IdleTimeout     time.Duration // without a request or a pending response; default 10 min
 	HeaderTimeout   time.Duration // from a frame's first byte to its fourth; default 10 s
-	BodyTimeout     time.Duration // per read of up to 1 MiB, plus a second per 128 KiB; default 30 s
+	BodyTimeout     time.Duration // for each 64 KiB of a frame; default 30 s
 	WriteTimeout    time.Duration // per write step; default 30 s
 	Logger          *slog.Logger  // default: discard
 	// OnRefused is told why a client's connection was refused or closed. It must not block. Default: nothing.
