@@ -18,13 +18,13 @@ var machines = map[string]struct{ qemu, console string }{
 }
 
 // boot runs the guest until its case ends. The guest has no network. Its disks are the root, which forgets all writes, the
-// case's directory, and an empty ext4 file system.
-const boot = `mkfs.ext4 -q -d "$4" case.img 2G && mkfs.ext4 -q data.img 4G
+// case's directory, and an empty ext4 file system. Linux 6.12 numbers them in any order, so nothing uses their device names.
+const boot = `mkfs.ext4 -q -L case -d "$4" case.img 2G && mkfs.ext4 -q -L data data.img 4G
 	exec $1 -accel tcg -m 2048 -nodefaults -nic none -display none -no-reboot -serial stdio -device nvme,serial=1 \
 		-drive file="$3/root.img",format=raw,if=none,id=root,snapshot=on -device nvme-ns,drive=root \
 		-drive file=case.img,format=raw,if=none,id=case,cache=unsafe -device nvme-ns,drive=case \
 		-drive file=data.img,format=raw,if=none,id=data,cache=unsafe -device nvme-ns,drive=data \
-		-kernel "$3/vmlinuz" -append "root=/dev/nvme0n1 rootwait rw console=$2 quiet panic=1 mitigations=off no_timer_check
+		-kernel "$3/vmlinuz" -append "root=PARTUUID=00000001-01 rootwait rw console=$2 quiet panic=1 mitigations=off no_timer_check
 			systemd.unit=case.service systemd.default_timeout_start_sec=900"`
 
 // TestPackage installs the deb, as version 1.2.4, in a guest with the release of Debian that GUEST names.

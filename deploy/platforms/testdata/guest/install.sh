@@ -2,7 +2,7 @@
 . ./lib.sh
 echo 0 >/proc/sys/user/max_user_namespaces
 mkdir /var/lib/streambus
-mount /dev/nvme0n3 /var/lib/streambus
+mount LABEL=data /var/lib/streambus
 
 ln -s streambus_1.2.4_*.deb "streambus_1.2.3_linux_$(dpkg --print-architecture).deb"
 guide install-package

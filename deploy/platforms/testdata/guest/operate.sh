@@ -15,7 +15,7 @@ test -s spike/report.html
 cd "$work"
 
 mkdir /data
-mount /dev/nvme0n3 /data
+mount LABEL=data /data
 : The data directory moves before the first start.
 guide move-data
 systemctl stop streambus

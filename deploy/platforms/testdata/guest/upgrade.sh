@@ -53,7 +53,7 @@ dpkg --install streambus_1.2.4_*.deb
 : An empty disk does not hide the data.
 rm $dir
 mkdir $dir
-mount /dev/nvme0n3 $dir
+mount LABEL=data $dir
 fails systemctl start streambus
 eventually prints "data is in $private" journalctl -u streambus
 
@@ -69,7 +69,7 @@ reset
 
 : The previous version could use a disk only below /var/lib/private, where it cannot be renamed.
 mkdir $private
-mount /dev/nvme0n3 $private
+mount LABEL=data $private
 start_previous
 dpkg --install streambus_1.2.4_*.deb
 systemctl restart streambus
