@@ -2,14 +2,15 @@ package sockets
 
 import (
 	"net"
-	"syscall"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-func control(c syscall.Conn, f func(fd int)) {
+// control calls f with the descriptor. The concrete type keeps f and its variables off the heap, which matters because the
+// broker samples every connection several times a second.
+func control(c *net.TCPConn, f func(fd int)) {
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 	}
@@ -83,7 +84,9 @@ func ReceiveBufferOf(c *net.TCPConn) (b ReceiveBuffer) {
 func controlListener(ln net.Listener, f func(fd int)) {
 	switch ln := ln.(type) {
 	case *net.TCPListener:
-		control(ln, f)
+		if raw, err := ln.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { f(int(fd)) })
+		}
 	case *dualListener:
 		controlListener(ln.Listener, f)
 		controlListener(ln.v6, f)
