@@ -16,26 +16,26 @@ func control(c *net.TCPConn, f func(fd int)) {
 	}
 }
 
+// getOption reads a socket option into a variable that can stay on the stack. After an error, it is unchanged.
+func getOption[T any](fd, level, name int, into *T) {
+	size := uint32(unsafe.Sizeof(*into))
+	_, _, _ = unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), uintptr(level), uintptr(name),
+		uintptr(unsafe.Pointer(into)), uintptr(unsafe.Pointer(&size)), 0)
+}
+
 // MemoryOf measures a socket's buffers.
 func MemoryOf(c *net.TCPConn) Memory {
 	var m [unix.SK_MEMINFO_VARS]uint32
-	control(c, func(fd int) {
-		size := uint32(unsafe.Sizeof(m))
-		_, _, _ = unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
-			uintptr(unsafe.Pointer(&m)), uintptr(unsafe.Pointer(&size)), 0)
-	})
+	control(c, func(fd int) { getOption(fd, unix.SOL_SOCKET, unix.SO_MEMINFO, &m) })
 	return Memory{Received: int64(m[unix.SK_MEMINFO_RMEM_ALLOC]), ReceiveBuffer: int64(m[unix.SK_MEMINFO_RCVBUF]),
 		Sent: int64(m[unix.SK_MEMINFO_WMEM_QUEUED]), SendBuffer: int64(m[unix.SK_MEMINFO_SNDBUF])}
 }
 
 // InfoOf describes a connection.
-func InfoOf(c *net.TCPConn) (info Info) {
-	control(c, func(fd int) {
-		if i, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			info = Info{time.Duration(i.Min_rtt) * time.Microsecond, int64(i.Notsent_bytes)}
-		}
-	})
-	return info
+func InfoOf(c *net.TCPConn) Info {
+	var i unix.TCPInfo
+	control(c, func(fd int) { getOption(fd, unix.IPPROTO_TCP, unix.TCP_INFO, &i) })
+	return Info{time.Duration(i.Min_rtt) * time.Microsecond, int64(i.Notsent_bytes)}
 }
 
 // LimitUnsent makes writes wait while so many bytes are unsent; 0 restores the system's default. Unlike a small send buffer,

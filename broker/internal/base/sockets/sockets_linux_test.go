@@ -12,8 +12,9 @@ func TestSamplingASocketAllocatesNothing(t *testing.T) {
 	}
 	client, _ := rawPair(t)
 	var m Memory
-	allocs := testing.AllocsPerRun(100, func() { m = MemoryOf(client.TCPConn) })
-	if allocs > 0 || m.ReceiveBuffer == 0 {
-		t.Errorf("%v allocations for the sample %+v", allocs, m)
+	var info Info
+	allocs := testing.AllocsPerRun(100, func() { m, info = MemoryOf(client.TCPConn), InfoOf(client.TCPConn) })
+	if allocs > 0 || m.ReceiveBuffer == 0 || info.RTT == 0 {
+		t.Errorf("%v allocations for the sample %+v, %+v", allocs, m, info)
 	}
 }
