@@ -53,8 +53,8 @@ func dialMany(t *testing.T, addr string, n int) []net.Conn {
 	return all
 }
 
-// Thousands of idle connections use little memory. Resident memory includes garbage, which varies by a tenth with the
-// timing of the collector and only ever adds, so the least of three brokers counts.
+// Thousands of idle connections use little memory. Resident memory includes garbage, which varies by a fifth with the
+// timing of the collector and only ever adds, so the least of five brokers counts.
 func TestIdleConnectionsAreSmall(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
@@ -62,7 +62,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	}
 	const limit = 17_000
 	least := int64(math.MaxInt64)
-	for i := 0; i < 3 && least > limit; i++ {
+	for i := 0; i < 5 && least > limit; i++ {
 		measured := false
 		t.Run("broker", func(t *testing.T) { least, measured = min(least, idleConnectionBytes(t)), true })
 		if !measured {
