@@ -31,7 +31,7 @@ func TestFramesNeverDeadlock(t *testing.T) {
 				for range senders {
 					wg.Go(func() {
 						fr := &frameReader{r: lockstepReader{bytes.NewReader(bytes.Repeat(one, frames))}, limit: size,
-							budget: budget, arm: func() {}}
+							budget: budget, timer: noTimer{}}
 						for range frames {
 							f, err := fr.next(context.Background())
 							if err != nil {
@@ -75,7 +75,7 @@ func TestUpFrontReservationDependsOnFreeMemory(t *testing.T) {
 	for _, c := range []struct{ others, want int64 }{{0, buffer}, {40 << 20, buffer}, {60 << 20, maxFirstBytes}} {
 		budget := newFrameBudget(128 << 20)
 		r := &usageRecorder{Reader: io.MultiReader(bytes.NewReader(one), bytes.NewReader(one)), budget: budget}
-		fr := &frameReader{r: r, limit: size, budget: budget, arm: func() {}}
+		fr := &frameReader{r: r, limit: size, budget: budget, timer: noTimer{}}
 		for i := range 2 {
 			if i == 1 {
 				r.used = nil
@@ -99,7 +99,7 @@ func TestSmallFramesDoNotQueueBehindLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // which fails if the read blocks
 		budget := newFrameBudget(1 << 20)
 		budget.whole.TryAcquire(budget.whole.Size())
-		fr := &frameReader{r: bytes.NewReader(bytes.Repeat([]byte{0, 0, 0, 1, 7}, 3)), limit: 1, budget: budget, arm: func() {}}
+		fr := &frameReader{r: bytes.NewReader(bytes.Repeat([]byte{0, 0, 0, 1, 7}, 3)), limit: 1, budget: budget, timer: noTimer{}}
 		first, err := fr.next(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -115,3 +115,9 @@ func TestSmallFramesDoNotQueueBehindLargeOnes(t *testing.T) {
 		}
 	})
 }
+
+// noTimer is the bodyTimer of a reader without deadlines.
+type noTimer struct{}
+
+func (noTimer) armBody()          {}
+func (noTimer) mayStall(int) bool { return false }

@@ -186,7 +186,7 @@ func (c *conn) report(what string, err error) {
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
 	in.tlsSocket, in.work, in.onRead = c.tlsSocket, &c.work, c.noteRead
-	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, arm: c.armBody, protocol: c.listener.Protocol}
+	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, timer: c, protocol: c.listener.Protocol}
 	for dispatched := false; ; dispatched = true {
 		if err := c.applyRestrictions(&fr); err != nil {
 			return err
@@ -203,7 +203,7 @@ func (c *conn) read() error {
 		if c.stopped.Load() {
 			return nil
 		}
-		c.deadline(c.s.o.HeaderTimeout)
+		c.deadline(c.s.o.IdleTimeout) // the size prefix holds no memory
 		f, err := fr.next(c.ctx)
 		if err != nil {
 			return c.frameError(err, !dispatched)
@@ -236,8 +236,7 @@ func (c *conn) awaitRequest(in *input) error {
 		switch {
 		case err == nil || c.stopped.Load():
 			return nil
-		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 &&
-			(c.authDeadline.IsZero() || time.Now().Before(c.authDeadline)):
+		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 && !c.authExpired():
 			continue
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return io.EOF // close an idle connection silently, as Kafka does
@@ -278,7 +277,15 @@ func (c *conn) deadline(d time.Duration) {
 	c.timeout.Set(at)
 }
 
+func (c *conn) authExpired() bool {
+	return !c.authDeadline.IsZero() && !time.Now().Before(c.authDeadline)
+}
+
 func (c *conn) armBody() { c.deadline(c.s.o.BodyTimeout) }
+
+func (c *conn) mayStall(deadlines int) bool {
+	return time.Duration(deadlines)*c.s.o.BodyTimeout < c.s.o.IdleTimeout && !c.stopped.Load() && !c.authExpired()
+}
 
 // dispatch passes one request to the session and queues its response. The queue's capacity is the in-flight limit.
 func (c *conn) dispatch(f *Frame) error {

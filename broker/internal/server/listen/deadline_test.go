@@ -17,7 +17,7 @@ func TestRequestsDoNotMoveTheSocketsDeadline(t *testing.T) {
 	d, now := sockets.ReadDeadline{Conn: c}, time.Now()
 	for range 100 {
 		now = now.Add(time.Millisecond)
-		for _, timeout := range []time.Duration{10 * time.Minute, 10 * time.Second, 30 * time.Second} { // idle, prefix, body
+		for _, timeout := range []time.Duration{10 * time.Minute, 10 * time.Minute, 30 * time.Second} { // idle, prefix, body
 			d.Set(now.Add(timeout))
 		}
 	}

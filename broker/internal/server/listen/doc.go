@@ -20,7 +20,8 @@
 //	L1  Responses are sent whole and in request order.
 //	L2  Frame memory is reserved as bytes arrive, not on the size prefix alone, and never exceeds the shared budget,
 //	    except for one frame of 4 KiB per connection.
-//	L3  A connection that is idle, sends slowly or does not read is closed in bounded time, unless it awaits a response.
+//	L3  A connection that is idle or does not read is closed in bounded time, unless it awaits a response. So is one that
+//	    sends a frame slowly while other frames wait for memory.
 //	    A throttled connection (Muter) is not read from, for at most the idle timeout.
 //	L4  A panic closes only its own connection. It is counted, and logged as a bug with its stack.
 //	L5  A Frame returns to the pool only when its last reference is released.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -73,11 +74,19 @@ type frameReader struct {
 	r        io.Reader
 	limit    int
 	budget   *frameBudget
-	arm      func()      // sets the deadline for the next minProgress bytes
+	timer    bodyTimer
 	protocol string      // the listener's security.protocol
 	largest  int         // largest complete frame so far; that much may be reserved at once for the next
 	spare    atomic.Bool // see reservation.takeSmall
 	prefix   [4]byte     // a field, to avoid an allocation
+}
+
+// bodyTimer is the read deadline of a frame's body.
+type bodyTimer interface {
+	// armBody sets the deadline for the next minProgress bytes.
+	armBody()
+	// mayStall reports whether the connection may stay open after so many deadlines in a row have passed without a byte.
+	mayStall(deadlines int) bool
 }
 
 // next reads one frame. It reserves memory for a large frame in steps as the bytes arrive, except up to a size that the
@@ -129,19 +138,28 @@ func (fr *frameReader) fill(ctx context.Context, f *Frame, n int) error {
 	return nil
 }
 
-// minProgress is how much of a frame must arrive under one deadline. A client that stalls or trickles then loses the
-// frame's memory, while one on a slow link keeps its connection, and with it the unread requests with acks=0.
+// minProgress is how much of a frame must arrive under one deadline while other frames wait for memory.
 const minProgress = 64 << 10
 
 // read fills b.
 func (fr *frameReader) read(b []byte) error {
-	for len(b) > 0 {
-		fr.arm()
+	for silent := 0; len(b) > 0; {
+		fr.timer.armBody()
 		n, err := io.ReadAtLeast(fr.r, b, min(len(b), minProgress))
-		if err != nil {
+		b = b[n:]
+		if n > 0 {
+			silent = 0
+		} else {
+			silent++
+		}
+		if err == nil {
+			continue
+		}
+		// Closing the connection loses its requests with acks=0 that are in transit. So a client that stalls or trickles is
+		// treated as an idle one, as on Kafka, unless another client needs the memory that its frame holds.
+		if !errors.Is(err, os.ErrDeadlineExceeded) || fr.budget.usage().Waiting > 0 || !fr.timer.mayStall(silent) {
 			return noEOF(err)
 		}
-		b = b[n:]
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,7 +32,7 @@ func TestFramesReuseMemory(t *testing.T) {
 		for range 2 + rounds*frames {
 			all = append(all, bytes.NewReader(one))
 		}
-		fr := &frameReader{r: io.MultiReader(all...), limit: 100 << 20, budget: newFrameBudget(100 << 20), arm: func() {}}
+		fr := &frameReader{r: io.MultiReader(all...), limit: 100 << 20, budget: newFrameBudget(100 << 20), timer: noTimer{}}
 		next := func() {
 			f, err := fr.next(context.Background())
 			if err != nil || len(f.Body) != size {
@@ -71,34 +72,57 @@ type pacedReader struct {
 	r             io.Reader
 	rate          int // bytes per second
 	now, deadline time.Duration
+	read          int
+	onBody        func() // called once, when the frame holds its whole reservation; may be nil
 }
 
 func (p *pacedReader) Read(b []byte) (int, error) {
-	n, err := p.r.Read(b[:min(len(b), 1000)])
-	if p.now += time.Duration(n) * time.Second / time.Duration(p.rate); p.now > p.deadline {
+	b = b[:min(len(b), 1000)]
+	arrival := p.now + time.Duration(len(b))*time.Second/time.Duration(p.rate)
+	if arrival > p.deadline {
+		p.now = p.deadline
 		return 0, os.ErrDeadlineExceeded
+	}
+	n, err := p.r.Read(b)
+	p.now, p.read = arrival, p.read+n
+	if p.onBody != nil && p.read > 1<<20 {
+		p.onBody()
+		p.onBody = nil
 	}
 	return n, err
 }
 
-func (p *pacedReader) arm() { p.deadline = p.now + 30*time.Second }
+func (p *pacedReader) armBody()        { p.deadline = p.now + 30*time.Second }
+func (*pacedReader) mayStall(int) bool { return true }
 
-// A slow link may take minutes for a frame, but a trickle must not hold the frame's memory.
+// A slow link may take any time for a frame, but a trickle must not hold memory that another frame waits for.
 func TestFrameDeadlineFollowsProgress(t *testing.T) {
 	const size = 4 << 20
 	frame := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
-	for rate, want := range map[int]error{20_000: nil, 2500: nil, 2000: os.ErrDeadlineExceeded} {
+	for _, c := range []struct {
+		rate      int
+		contended bool
+		want      error
+	}{{20_000, true, nil}, {2500, true, nil}, {2000, true, os.ErrDeadlineExceeded}, {2000, false, nil}, {100, false, nil}} {
 		for _, largest := range []int{0, size} {
-			link := &pacedReader{r: bytes.NewReader(frame), rate: rate}
-			link.arm()
-			fr := &frameReader{r: link, limit: size, budget: newFrameBudget(4 * size), largest: largest, arm: link.arm}
-			f, err := fr.next(t.Context())
-			if err == nil {
-				f.Release()
-			}
-			if !errors.Is(err, want) {
-				t.Errorf("%d bytes per second after a frame of %d bytes: got %v, want %v", rate, largest, err, want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				link, budget := &pacedReader{r: bytes.NewReader(frame), rate: c.rate}, newFrameBudget(4*size)
+				link.armBody()
+				if c.contended {
+					link.onBody = func() {
+						go budget.whole.Acquire(t.Context(), budget.whole.Size())
+						synctest.Wait()
+					}
+				}
+				fr := &frameReader{r: link, limit: size, budget: budget, largest: largest, timer: link}
+				f, err := fr.next(t.Context())
+				if err == nil {
+					f.Release()
+				}
+				if !errors.Is(err, c.want) {
+					t.Errorf("%+v after a frame of %d bytes: got %v", c, largest, err)
+				}
+			})
 		}
 	}
 }
@@ -123,7 +147,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte, chunk uint16) {
 		const limit, most = 16 << 20, 64 << 20
 		b := newFrameBudget(most)
-		fr := &frameReader{r: &chunkedReader{bytes.NewReader(in), int(chunk)}, limit: limit, budget: b, arm: func() {}}
+		fr := &frameReader{r: &chunkedReader{bytes.NewReader(in), int(chunk)}, limit: limit, budget: b, timer: noTimer{}}
 		for rest := in; ; {
 			got, err := fr.next(context.Background())
 			n := int64(-1)

@@ -455,8 +455,8 @@ func TestSlowAndIdleClientsAreDisconnected(t *testing.T) {
 		send []byte
 	}{
 		"idle":           {Options{IdleTimeout: short}, nil},
-		"half a prefix":  {Options{HeaderTimeout: short}, []byte{0, 0}},
-		"half a body":    {Options{BodyTimeout: short}, []byte{0, 0, 0, 9, 'x'}},
+		"half a prefix":  {Options{IdleTimeout: short}, []byte{0, 0}},
+		"half a body":    {Options{BodyTimeout: short / 2, IdleTimeout: short}, []byte{0, 0, 0, 9, 'x'}},
 		"over the limit": {Options{BodyTimeout: short}, []byte{6, 0, 0, 0, 'x'}},
 	}
 	for name, c := range cases {
@@ -473,6 +473,43 @@ func TestSlowAndIdleClientsAreDisconnected(t *testing.T) {
 			slow.wantClosed()
 		})
 	}
+}
+
+// A network outage in the middle of a request must not lose the requests with acks=0 that follow it.
+func TestStalledRequestKeepsItsConnection(t *testing.T) {
+	const short = 5 * time.Millisecond
+	f := newFake(t)
+	s, _ := serveFake(t, f, Options{BodyTimeout: short})
+	c := connect(t, s)
+	for _, part := range []string{"\x00\x00", "\x00\x04no", "ne"} {
+		if _, err := c.Write([]byte(part)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * short)
+	}
+	c.send("next")
+	if got, first := c.recv(), <-f.dispatched; first != "none" || got != "next" {
+		t.Errorf("the session got %q first, and the client %q", first, got)
+	}
+}
+
+func TestStalledRequestGivesUpMemoryThatOthersNeed(t *testing.T) {
+	const size = 600 << 10
+	s, _ := serveFake(t, newFake(t), Options{BodyTimeout: 50 * time.Millisecond, IdleTimeout: time.Hour, BudgetBytes: 2 << 20})
+	stalled := connect(t, s)
+	if _, err := stalled.Write(append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size-1)...)); err != nil {
+		t.Fatal(err)
+	}
+	for s.budget.whole.Usage().Used == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
+	defer cancel()
+	if err := s.budget.whole.Acquire(ctx, s.budget.whole.Size()); err != nil {
+		t.Fatal(err)
+	}
+	s.budget.whole.Release(s.budget.whole.Size())
+	stalled.wantClosed()
 }
 
 func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {

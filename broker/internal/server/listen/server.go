@@ -54,8 +54,7 @@ type Options struct {
 	InFlight        int           // requests per connection; default 64
 	BudgetBytes     int64         // for in-flight requests of all connections; default 512 MiB
 	IdleTimeout     time.Duration // without a request or a pending response; default 10 min
-	HeaderTimeout   time.Duration // from a frame's first byte to its fourth; default 10 s
-	BodyTimeout     time.Duration // for each 64 KiB of a frame; default 30 s
+	BodyTimeout     time.Duration // for each 64 KiB of a frame, while other frames wait for memory; default 30 s
 	WriteTimeout    time.Duration // per write step; default 30 s
 	Logger          *slog.Logger  // default: discard
 	// OnRefused is told why a client's connection was refused or closed. It must not block. Default: nothing.
@@ -74,7 +73,6 @@ func (o *Options) defaults() {
 	setDefault(&o.InFlight, 64)
 	setDefault(&o.BudgetBytes, 512<<20)
 	setDefault(&o.IdleTimeout, 10*time.Minute)
-	setDefault(&o.HeaderTimeout, 10*time.Second)
 	setDefault(&o.BodyTimeout, 30*time.Second)
 	setDefault(&o.WriteTimeout, 30*time.Second)
 	if o.OnRefused == nil {
