@@ -288,8 +288,8 @@ func produceCode(s *Server, err error) wire.ErrorCode {
 	return s.codeOf(err)
 }
 
-// produce appends every batch and responds when all are committed. The request's timeout applies only to replication:
-// giving up on a local flush would only leave the client unsure of the outcome.
+// produce appends every batch and responds when all are committed. The request's timeout applies only with acks=all in
+// a cluster. Otherwise only the local flush is awaited, and giving up on it would leave the client unsure of the outcome.
 func produce(r *request) (listen.Pending, error) {
 	req := produceRequests.Get().(*wire.ProduceRequest)
 	defer func() {
