@@ -42,6 +42,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type fixture struct {
 	*Server
 	session listen.Session
+	engine  *engine.Engine
 }
 
 func newFixture(t testing.TB) *fixture {
@@ -64,7 +65,7 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 		t.Fatal(err)
 	}
 	awaitSecondCommitFile(e, commitFileBytes)
-	f := &fixture{}
+	f := &fixture{engine: e}
 	var logs strings.Builder // outside the fixture, because timers hold the logger after the test
 	log := slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: slog.LevelError}))
 	metadataLog, err := partition.Open(e, topics.MetadataTopic+"-0", 0, engine.LogOptions{})

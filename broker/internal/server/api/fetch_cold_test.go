@@ -1,6 +1,7 @@
 package api
 
 import (
+	"math"
 	"path"
 	"strings"
 	"sync"
@@ -73,6 +74,42 @@ func TestAFetchReadsItsColdPartitionsTogether(t *testing.T) {
 	}
 }
 
+func TestAFullResponseReadsNoFurtherPartitions(t *testing.T) {
+	for name, c := range map[string]struct {
+		kib         []int // of each partition's batch
+		sent, reads int
+	}{
+		"equal batches":  {[]int{15, 15, 15, 15, 15, 15, 15, 15}, 3, 4},
+		"one huge batch": {[]int{1, 60, 1, 1}, 3, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			topic, err := f.Topics.Create(t.Context(), topics.Spec{Name: "t", Partitions: len(c.kib)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			in := wire.FetchRequestTopic{TopicID: wire.UUID(topic.ID)}
+			for i, kib := range c.kib {
+				p, _ := topic.Partition(int32(i))
+				appendFlushed(t, p, make([]byte, kib<<10))
+				in.Partitions = append(in.Partitions, wire.FetchRequestPartition{PartitionIndex: int32(i), CurrentLeaderEpoch: -1,
+					LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20})
+			}
+			reads := func() int { s := f.engine.Stats(); return int(s.CachedReads + s.FileReads) }
+			before, sent := reads(), 0
+			// The fetch would hang if it waited for MinBytes.
+			resp := f.fetchRecords(t, &wire.FetchRequest{ReplicaID: -1, MinBytes: 50 << 10, MaxBytes: 50 << 10, MaxWaitMs: math.MaxInt32,
+				SessionEpoch: -1, Topics: []wire.FetchRequestTopic{in}})
+			for _, p := range resp.Topics[0].Partitions {
+				sent += min(len(p.Records), 1)
+			}
+			if got := reads() - before; sent != c.sent || got != c.reads {
+				t.Errorf("sent %d batches after %d reads, want %d after %d", sent, got, c.sent, c.reads)
+			}
+		})
+	}
+}
+
 // fetchRecords returns the response to a fetch with its records.
 func (f *fixture) fetchRecords(t *testing.T, req *wire.FetchRequest) (resp wire.FetchResponse) {
 	frame := listen.NewFrame(frameOf(13, req))
@@ -93,18 +130,22 @@ func (f *fixture) fetchRecords(t *testing.T, req *wire.FetchRequest) (resp wire.
 // fillBeyondCache appends more batches than the engine tracks in memory, and writes them to the segment.
 func fillBeyondCache(t *testing.T, p *partition.Partition) {
 	for range 130 {
-		var b batch.Builder
-		b.Add(time.Now(), nil, []byte("x"))
-		flushed := partition.NewFuture()
-		_, err := p.AppendLocal(b.Batch(), nil, flushed)
-		if err == nil {
-			err = flushed.Wait(t.Context())
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		appendFlushed(t, p, []byte("x"))
 	}
 	if _, err := p.Log().Verify(nil); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func appendFlushed(t *testing.T, p *partition.Partition, value []byte) {
+	var b batch.Builder
+	b.Add(time.Now(), nil, value)
+	flushed := partition.NewFuture()
+	_, err := p.AppendLocal(b.Batch(), nil, flushed)
+	if err == nil {
+		err = flushed.Wait(t.Context())
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 }
