@@ -1,9 +1,9 @@
 // Package cold reads the ranges of segments that are not in the page cache, many at once, and verifies them. Its callers
 // use the bytes where they were read, so a direct read needs no copy before the socket's.
 //
-//	Cursor.Load ──▶ queue, by Need ──▶ pieces in flight ──▶ Cursor.At
-//	one load for     memory from        io_uring, or a      waits for the load,
-//	each MiB         one arena          thread each         and verifies it once
+//	Cursor.Load ──▶ queue, by Need ──▶ pieces in flight ──▶ verify ────────▶ Cursor.At
+//	one load for     memory from        io_uring, or a      one goroutine    waits for
+//	each MiB         one arena          thread each         for each load    the load
 //
 // The package only speeds reads up. It never waits for memory, and explains no failure: its caller then reads through
 // the page cache (segment.Sums.CheckCold), which locates corruption and reports errors.

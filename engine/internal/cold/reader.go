@@ -65,14 +65,11 @@ type load struct {
 	file   *File
 	region region
 	mem    []byte        // the pages that the extent overlaps
-	done   chan struct{} // closed when the reads have ended, and failed is final
+	done   chan struct{} // closed when the reads have ended and are verified, and failed is final
 
 	caching Caching // Keep or Bypass; never changes
 	open    sync.Once
 	handle  disk.File // for direct reads; nil: read through the page cache
-
-	verify sync.Once
-	intact bool // set by verify
 
 	// Guarded by the Reader's lock.
 	need    Need
@@ -91,12 +88,10 @@ func (l *load) has(pos int64) bool { return l.Lo <= pos && pos < l.Hi }
 // from returns the bytes of the extent from pos on.
 func (l *load) from(pos int64) []byte { return l.mem[pos-l.pos() : l.Hi-l.pos()] }
 
-// await waits for the reads, and reports whether their bytes are right (C1). The first caller verifies them, so the
-// thread that completes the reads does not, and neither is read-ahead verified in vain.
+// await waits for the reads, and reports whether their bytes are right (C1).
 func (l *load) await() (intact bool) {
 	<-l.done
-	l.verify.Do(func() { l.intact = !l.failed && l.Matches(l.from(l.Lo)) })
-	return l.intact
+	return !l.failed
 }
 
 // New returns a Reader, which the caller must Close. It takes no memory before the first load.
@@ -240,22 +235,27 @@ func (r *Reader) finish(p *piece) {
 	l.pieces, r.reads, r.flying = l.pieces-1, r.reads-1, r.flying-p.size
 	l.failed = l.failed || !ok
 	last, next := l.pieces == 0 && l.started == len(l.mem), r.admit()
+	wanted := !l.failed && l.cursors > 0
 	r.mu.Unlock()
-	if r.start(next); last {
-		r.complete(l)
+	r.start(next)
+	if last {
+		// Verifying takes half as long as sending. In a goroutine of its own, it delays neither the next reads nor the
+		// connection's writer, which is sending the previous response.
+		go r.complete(l, wanted)
 	}
 }
 
-// complete hands a load to its Cursors.
-func (r *Reader) complete(l *load) {
+// complete verifies a load if it is wanted, and hands it to its Cursors.
+func (r *Reader) complete(l *load, wanted bool) {
 	defer r.running.Done()
+	intact := wanted && l.Matches(l.from(l.Lo))
 	if l.handle != nil {
 		_ = l.handle.Close() // read-only
 	}
 	_ = l.Segment().Release() // read-only
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.ended = true
+	l.ended, l.failed = true, !intact
 	close(l.done)
 	r.freeIfUnused(l)
 }
