@@ -2,6 +2,7 @@ package batch
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 )
 
@@ -28,7 +29,7 @@ func (b *Builder) Add(at time.Time, key, value []byte, headers ...Header) {
 		b.first, b.max = ts, ts
 	}
 	b.max = max(b.max, ts)
-	body := make([]byte, 1, 32+len(key)+len(value))
+	body := slices.Grow(make([]byte, 1, 256), 32+len(key)+len(value)) // A small record stays on the stack.
 	body = binary.AppendVarint(body, ts-b.first)
 	body = binary.AppendVarint(body, int64(b.count))
 	body = appendBytes(body, key)

@@ -161,12 +161,13 @@ func offsetRecords(group string, all []Committed, now time.Time, retention time.
 }
 
 func recordsOf(group string, rows []stored) []keyValue {
-	kvs := make([]keyValue, len(rows))
+	kvs, values := make([]keyValue, len(rows)), make([]boundOffset, len(rows))
 	for i, s := range rows {
-		kvs[i] = keyValue{offsetKey(group, s.TopicPartition), &boundOffset{record.OffsetValue{
+		values[i] = boundOffset{record.OffsetValue{
 			Offset: int64(s.Offset), Epoch: int32(s.Epoch), Metadata: s.Metadata, CommitMs: s.committedMs, ExpireMs: s.expireMs,
 			HasExpiry: s.expireMs > 0, Topic: s.TopicID,
-		}, s.bound, s.flags}}
+		}, s.bound, s.flags}
+		kvs[i] = keyValue{offsetKey(group, s.TopicPartition), &values[i]}
 	}
 	return kvs
 }

@@ -118,7 +118,8 @@ func (c *Coordinator) Bind(ctx context.Context, r CommitRequest) error {
 		if current == batch.NoEpoch || (member && o.Epoch == current) {
 			o.bound = bindTo(current)
 		} else {
-			asked, queries = append(asked, o), append(queries, EpochQuery{*o, batch.NoEpoch})
+			left := len(r.Offsets) - i
+			asked, queries = append(slices.Grow(asked, left), o), append(slices.Grow(queries, left), EpochQuery{*o, batch.NoEpoch})
 		}
 	}
 	// A member that has continued from a lost offset has skipped records, and must not overwrite the evidence.

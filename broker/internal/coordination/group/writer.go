@@ -61,11 +61,13 @@ type keyValue struct {
 
 // build encodes records as a batch. Errors: record.ErrRecord.
 func build(b *batch.Builder, now time.Time, kvs []keyValue) (batch.Batch, error) {
+	buf := make([]byte, 0, 256) // for the key and the value, which Add copies
 	for _, p := range kvs {
-		key, err := p.key.Append(nil)
+		key, err := p.key.Append(buf[:0])
 		var value []byte
 		if err == nil && p.value != nil {
-			value, err = record.Append(nil, p.value)
+			buf, err = record.Append(key, p.value)
+			value = buf[len(key):]
 		}
 		if err != nil {
 			return nil, fmt.Errorf("group %q: %w", p.key.Group, err)

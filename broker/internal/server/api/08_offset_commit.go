@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordination/group"
@@ -89,6 +90,9 @@ func prepareCommit(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommi
 		out.Name, out.TopicID = t.Name, t.TopicID
 		out.Partitions = make([]wire.OffsetCommitResponsePartition, len(t.Partitions))
 		topic, err := commitTopic(r, t.Name, t.TopicID, r.version >= 10)
+		if err == nil {
+			all = slices.Grow(all, min(len(t.Partitions), topic.Partitions))
+		}
 		for j, p := range t.Partitions {
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
 			if err != nil {
