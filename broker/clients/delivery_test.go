@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -218,10 +219,21 @@ func TestDeliveryReports(t *testing.T) {
 	d.compare(topics...)
 	// A series of random faults may outlast a client's timeout, and franz-go gives up if a broker stops before its first response.
 	for name, err := range d.producers.errs {
-		if *faultsFor == 0 && !strings.HasPrefix(name, "franz") {
+		if *faultsFor == 0 && !strings.HasPrefix(name, "franz") && !skippedABatch(name, err) {
 			t.Errorf("%s: %s", name, err)
 		}
 	}
+}
+
+// skippedABatch reports whether a transaction was aborted only by a race in librdkafka 2.16. Its thread for a new leader can
+// send later batches before its thread for the old one has queued a refused batch again. Any broker must refuse that gap.
+// The client then purges the transaction's other records, or lets them time out.
+func skippedABatch(producer string, errs map[string]string) bool {
+	others := maps.Clone(errs)
+	delete(others, "_PURGE_QUEUE")
+	delete(others, "_MSG_TIMED_OUT")
+	return libraryOf(producer) == "librdkafka" && isTransactional(producer) && len(others) == 1 &&
+		strings.Contains(others["OUT_OF_ORDER_SEQUENCE_NUMBER"], "skipped sequence numbers")
 }
 
 // resume sends the next burst of each library's two long-lived producers to topic t. None may get an error.

@@ -74,7 +74,16 @@ class Librdkafka(Client):
         self.client.subscribe(topics)
 
     def produce(self, topic: str, partition: int, value: bytes, delivered: Delivered) -> None:
-        self.client.produce(topic, value, partition=partition, on_delivery=lambda error, _: delivered(error))
+        from confluent_kafka import KafkaError, KafkaException
+        try:
+            self.client.produce(topic, value, partition=partition, on_delivery=lambda error, _: delivered(error))
+        except KafkaException as e:
+            if self.transactional_id and e.args[0].code() == KafkaError._STATE:
+                try:
+                    self.client.commit_transaction()  # The transaction has failed, and only this call says why.
+                except KafkaException as cause:
+                    raise cause from None
+            raise
 
     def poll(self) -> Iterator[Record]:
         m = self.client.poll(1)
