@@ -138,6 +138,16 @@ func (b *Budget) grant() {
 	}
 }
 
+// NextClaim returns the bytes that the first waiting claim needs, or 0 if none waits.
+func (b *Budget) NextClaim() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.waiting) == 0 {
+		return 0
+	}
+	return b.waiting[0].bytes
+}
+
 // Free returns the unused bytes. It is negative while a claim larger than the budget is held.
 func (b *Budget) Free() int64 { return b.left.Load() }
 

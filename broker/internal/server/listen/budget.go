@@ -17,12 +17,25 @@ import (
 // A frame that holds nothing may wait for either budget. One that holds a part waits only for the whole, and one that
 // holds the whole never waits for memory, so some frame always makes progress (L7).
 type frameBudget struct {
-	whole, parts *memory.Budget
+	whole, parts *framePool
 	largest      atomic.Int64 // limits the size of a frame while the budget is reduced
 }
 
+// framePool is one of the two budgets of a frameBudget.
+type framePool struct {
+	*memory.Budget
+	stalled atomic.Int64 // bytes held by frames whose senders have missed a deadline
+}
+
+// blockedByStalls reports whether a frame waits because of stalled ones: they hold over half of the pool, or too much for it
+// to fit. Otherwise it waits for complete requests, as in a disk stall, and closing a connection would not help it.
+func (p *framePool) blockedByStalls() bool {
+	next, size := p.NextClaim(), p.Size()
+	return next > 0 && p.stalled.Load()+max(next, size/2) > size
+}
+
 func newFrameBudget(bytes int64) *frameBudget {
-	r := &frameBudget{whole: memory.NewBudget(0), parts: memory.NewBudget(0)}
+	r := &frameBudget{whole: &framePool{Budget: memory.NewBudget(0)}, parts: &framePool{Budget: memory.NewBudget(0)}}
 	r.resize(bytes, math.MaxInt32)
 	return r
 }
@@ -62,6 +75,26 @@ type reservation struct {
 	budget      *frameBudget
 	whole, part int64
 	spare       *atomic.Bool // set if the frame uses its connection's spare slot instead
+	stalled     bool         // it counts in framePool.stalled
+}
+
+// setStalled records whether the frame's sender has missed its latest deadline. A stalled reservation must not change.
+func (h *reservation) setStalled(stalled bool) {
+	if stalled == h.stalled {
+		return
+	}
+	h.stalled = stalled
+	sign := int64(-1)
+	if stalled {
+		sign = 1
+	}
+	h.budget.whole.stalled.Add(sign * h.whole)
+	h.budget.parts.stalled.Add(sign * h.part)
+}
+
+// blocksOthers reports whether a stalled frame holds memory that others cannot do without.
+func (h *reservation) blocksOthers() bool {
+	return h.whole > 0 && h.budget.whole.blockedByStalls() || h.part > 0 && h.budget.parts.blockedByStalls()
 }
 
 // takeSmall reserves a frame of the smallest class without waiting. If the budget is exhausted, each connection may

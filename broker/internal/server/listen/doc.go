@@ -21,7 +21,7 @@
 //	L2  Frame memory is reserved as bytes arrive, not on the size prefix alone, and never exceeds the shared budget,
 //	    except for one frame of 4 KiB per connection.
 //	L3  A connection that is idle or does not read is closed in bounded time, unless it awaits a response. So is one that
-//	    sends a frame slowly while other frames wait for memory.
+//	    sends a frame slowly, but only while such frames keep others waiting for memory.
 //	    A throttled connection (Muter) is not read from, for at most the idle timeout.
 //	L4  A panic closes only its own connection. It is counted, and logged as a bug with its stack.
 //	L5  A Frame returns to the pool only when its last reference is released.

@@ -129,7 +129,7 @@ func (fr *frameReader) fill(ctx context.Context, f *Frame, n int) error {
 		if f.large == nil {
 			f.large = largeBuffers.Get(n, want == n)
 		}
-		if err := fr.read(f.large.B[have:want]); err != nil {
+		if err := fr.read(f.large.B[have:want], &f.reserved); err != nil {
 			return err
 		}
 		have = want
@@ -138,11 +138,12 @@ func (fr *frameReader) fill(ctx context.Context, f *Frame, n int) error {
 	return nil
 }
 
-// minProgress is how much of a frame must arrive under one deadline while other frames wait for memory.
+// minProgress is how much of a frame must arrive under one deadline, or it counts as stalled.
 const minProgress = 64 << 10
 
-// read fills b.
-func (fr *frameReader) read(b []byte) error {
+// read fills b, for which held is reserved.
+func (fr *frameReader) read(b []byte, held *reservation) error {
+	defer held.setStalled(false)
 	for silent := 0; len(b) > 0; {
 		fr.timer.armBody()
 		n, err := io.ReadAtLeast(fr.r, b, min(len(b), minProgress))
@@ -152,12 +153,13 @@ func (fr *frameReader) read(b []byte) error {
 		} else {
 			silent++
 		}
+		held.setStalled(err != nil)
 		if err == nil {
 			continue
 		}
 		// Closing the connection loses its requests with acks=0 that are in transit. So a client that stalls or trickles is
 		// treated as an idle one, as on Kafka, unless another client needs the memory that its frame holds.
-		if !errors.Is(err, os.ErrDeadlineExceeded) || fr.budget.usage().Waiting > 0 || !fr.timer.mayStall(silent) {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || held.blocksOthers() || !fr.timer.mayStall(silent) {
 			return noEOF(err)
 		}
 	}
@@ -176,7 +178,7 @@ func (fr *frameReader) fillSmall(ctx context.Context, f *Frame, n, class int) er
 		buf := make([]byte, 1<<(class+minClass))
 		f.small = &buf
 	}
-	if err := fr.read((*f.small)[:n]); err != nil {
+	if err := fr.read((*f.small)[:n], &f.reserved); err != nil {
 		return err
 	}
 	f.Body = (*f.small)[:n:n]

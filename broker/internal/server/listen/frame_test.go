@@ -127,6 +127,63 @@ func TestFrameDeadlineFollowsProgress(t *testing.T) {
 	}
 }
 
+// In a disk stall, complete requests hold the memory. A network outage at that time must not cost a client its connection.
+func TestStalledFrameYieldsOnlyMemoryThatBlocksOthers(t *testing.T) {
+	const mib = 1 << 20
+	frame := append(binary.BigEndian.AppendUint32(nil, 4*mib), make([]byte, 4*mib)...)
+	for name, c := range map[string]struct {
+		otherStalls, wanted int64 // of 28 MiB; complete requests hold the rest
+		want                error
+	}{
+		"complete requests hold the memory":  {0, mib, nil},
+		"stalled frames hold half":           {10 * mib, mib, nil},
+		"stalled frames hold over half":      {11 * mib, mib, os.ErrDeadlineExceeded},
+		"the next frame just fits beside it": {0, 24 * mib, nil},
+		"the next frame cannot fit":          {0, 25 * mib, os.ErrDeadlineExceeded},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			link, budget := &pacedReader{r: bytes.NewReader(frame), rate: 100}, newFrameBudget(32*mib)
+			link.armBody()
+			link.onBody = func() {
+				budget.whole.TryAcquire(budget.whole.Free())
+				budget.whole.stalled.Add(c.otherStalls)
+				go budget.whole.Acquire(t.Context(), c.wanted)
+				synctest.Wait()
+			}
+			fr := &frameReader{r: link, limit: len(frame), budget: budget, largest: len(frame), timer: link}
+			f, err := fr.next(t.Context())
+			if err == nil {
+				f.Release()
+			}
+			if stalled := budget.whole.stalled.Load(); !errors.Is(err, c.want) || stalled != c.otherStalls {
+				t.Errorf("%s: got %v, and %d bytes still count as stalled", name, err, stalled)
+			}
+		})
+	}
+}
+
+// Clients that send only a size prefix cannot keep the memory for first parts from the others.
+func TestStalledFirstPartYields(t *testing.T) {
+	frame := append(binary.BigEndian.AppendUint32(nil, 1<<20), make([]byte, 1<<20)...)
+	synctest.Test(t, func(t *testing.T) {
+		budget := newFrameBudget(8 * firstBytes)
+		link := &pacedReader{r: bytes.NewReader(frame), rate: 100}
+		link.armBody()
+		fr := &frameReader{r: io.MultiReader(io.LimitReader(link, 5), readerFunc(func(b []byte) (int, error) {
+			go budget.parts.Acquire(t.Context(), firstBytes)
+			synctest.Wait()
+			return 0, os.ErrDeadlineExceeded
+		})), limit: len(frame), budget: budget, timer: link}
+		if _, err := fr.next(t.Context()); !errors.Is(err, os.ErrDeadlineExceeded) || budget.parts.stalled.Load() != 0 {
+			t.Errorf("got %v, and %d bytes still count as stalled", err, budget.parts.stalled.Load())
+		}
+	})
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
 // faults returns the process's minor page faults.
 func faults(t *testing.T) int64 {
 	t.Helper()
