@@ -21,8 +21,8 @@
 //
 //	F1  A batch never overtakes an uncommitted predecessor on its connection, whether that was refused or truncated.
 //	F2  A connection never holds back a batch whose predecessor it has seen committed, or failed for good.
-//	F3  A batch behind a refused one gets the same retriable error, and not OUT_OF_ORDER_SEQUENCE_NUMBER, which would fail the
-//	    producer, or make it reset its sequences and write duplicates. A retry that begins with a gap does get that error.
+//	F3  A batch behind a refused or truncated one gets the same retriable error, and not OUT_OF_ORDER_SEQUENCE_NUMBER, which would
+//	    fail the producer, or make it reset its sequences and write duplicates. A retry that begins with a gap does get that error.
 package inflight
 
 import (
@@ -66,9 +66,9 @@ type stream struct {
 	next  batch.Sequence // after the highest one that has arrived
 
 	// These describe the latest batch that was appended, or that the producer will retry.
-	refusal wire.ErrorCode // for the batches behind it; CodeNone if it was appended
-	first   batch.Sequence
-	number  uint64
+	refusal     wire.ErrorCode // for the batches behind it; CodeNone if it was appended
+	first, last batch.Sequence
+	number      uint64
 
 	committed atomic.Uint64 // the highest number of a committed batch
 }
@@ -162,7 +162,8 @@ func (a *Arrival) Record(result Result) wire.ErrorCode {
 		return code
 	}
 	if a.predecessor == outstanding && code == wire.CodeOutOfOrderSequenceNumber { // F3
-		if result.UnknownSequence { // if the predecessor was appended, a leader change has truncated it
+		// If the predecessor was appended and the log lacks it, a leader change has truncated it.
+		if result.UnknownSequence || s.refusal == wire.CodeNone && a.first == s.last.Add(1) {
 			code = wire.CodeNotLeaderOrFollower
 		}
 		code = cmp.Or(s.refusal, code)
@@ -172,9 +173,9 @@ func (a *Arrival) Record(result Result) wire.ErrorCode {
 		code == wire.CodeMessageTooLarge && a.first != a.last, // the producer may split the batch (KIP-126)
 		code == wire.CodeOutOfOrderSequenceNumber && result.UnknownSequence:
 		// The producer may retry, but these errors are about one batch, so the next ones get the error for a gap.
-		s.refusal, s.first, s.number = wire.CodeOutOfOrderSequenceNumber, a.first, a.number
+		s.refusal, s.first, s.last, s.number = wire.CodeOutOfOrderSequenceNumber, a.first, a.last, a.number
 	case code == wire.CodeNone, code.Retriable(), code == wire.CodeConcurrentTransactions:
-		s.refusal, s.first, s.number = code, a.first, a.number
+		s.refusal, s.first, s.last, s.number = code, a.first, a.last, a.number
 	case a.predecessor != outstanding: // the batch has failed for good, and nothing is ahead of it
 		s.number = 0
 	}

@@ -87,6 +87,7 @@ func TestGapBehindARefusal(t *testing.T) {
 		"refused twice":         {[]step{{at(1), notLeader}, {at(2), gap}, {at(1), notLeader}}, gap, notLeader},
 		"retried successfully":  {[]step{{at(1), notLeader}, {at(2), gap}, {at(1), appended}}, gap, gap},
 		"predecessor truncated": {[]step{{at(2), appended}}, unknown, notLeader},
+		"truncated, but known":  {[]step{{at(1), committed}, {at(2), appended}}, gap, notLeader},
 		"predecessor failed":    {[]step{{at(2), tooLarge}}, gap, gap},
 		"predecessor corrupt":   {[]step{{at(2), corrupt}}, unknown, gap},
 		"predecessor abandoned": {[]step{{at(2), notLeader}, {at(3), gap}}, gap, gap},
