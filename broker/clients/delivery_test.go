@@ -37,10 +37,11 @@ type deliveryRun struct {
 	resumed int
 }
 
-func startDeliveryRun(t *testing.T, limit time.Duration, libraries ...string) *deliveryRun {
+// startDeliveryRun starts the cluster and the libraries' drivers. tap may be nil.
+func startDeliveryRun(t *testing.T, tap *tap, limit time.Duration, libraries ...string) *deliveryRun {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	c := startTestCluster(t, "transaction.state.log.num.partitions=3", "auto.create.topics.enable=false")
+	c := startTappedCluster(t, tap, "transaction.state.log.num.partitions=3", "auto.create.topics.enable=false")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.members.Clients()...), kgo.MetadataMinAge(50*time.Millisecond))
 	harness.Must(t, err)
 	t.Cleanup(cl.Close)
@@ -168,7 +169,7 @@ func (d *deliveryRun) compare(topics ...string) {
 // one reports as delivered is in the log, once and in order, and no transaction is split.
 func TestDeliveryReports(t *testing.T) {
 	t.Parallel()
-	d := startDeliveryRun(t, *faultsFor+2*rowLimit, "java", "librdkafka", "franz")
+	d := startDeliveryRun(t, new(tap), *faultsFor+2*rowLimit, "java", "librdkafka", "franz")
 	topics := []string{"min-isr-3", "min-isr-2"} // the first refuses writes whenever a broker is down
 	d.createTopic(topics[0], "3")
 	d.createTopic(topics[1], "2")
@@ -217,9 +218,14 @@ func TestDeliveryReports(t *testing.T) {
 	starting.Wait()
 	t.Logf("%d faults with seed %d", injected, seed)
 	d.compare(topics...)
+	skipped, unjustified := d.tap.gaps.verdict()
+	t.Logf("%d producers have sent a batch ahead of its predecessor", len(skipped))
+	for _, refusal := range unjustified {
+		t.Errorf("OUT_OF_ORDER_SEQUENCE_NUMBER without a gap (F3 of package inflight): %s", refusal)
+	}
 	// A series of random faults may outlast a client's timeout, and franz-go gives up if a broker stops before its first response.
 	for name, err := range d.producers.errs {
-		if *faultsFor == 0 && !strings.HasPrefix(name, "franz") && !skippedABatch(name, err) {
+		if *faultsFor == 0 && !strings.HasPrefix(name, "franz") && !(skipped[name] && skippedABatch(name, err)) {
 			t.Errorf("%s: %s", name, err)
 		}
 	}
@@ -283,7 +289,7 @@ func TestForgottenProducersContinue(t *testing.T) {
 // TestEvictedProducersContinue has so many other producers in one partition that it evicts the idle ones. That takes five minutes.
 func TestEvictedProducersContinue(t *testing.T) {
 	t.Parallel()
-	d := startDeliveryRun(t, engine.MinProducerExpiration+2*rowLimit, "java", "librdkafka", "franz", "kafkajs", "sarama")
+	d := startDeliveryRun(t, nil, engine.MinProducerExpiration+2*rowLimit, "java", "librdkafka", "franz", "kafkajs", "sarama")
 	d.createTopic("t", "2")
 	d.resume("at first")
 

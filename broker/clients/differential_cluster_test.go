@@ -17,7 +17,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/launch"
-	"github.com/streambus/streambus/internal/tcpproxy"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -111,7 +110,7 @@ type comparedCluster struct {
 
 func startComparedCluster(t *testing.T, p product, settings []string) *comparedCluster {
 	c := &comparedCluster{product: p, t: t, settings: slices.Concat(comparedSettings, settings), nodes: map[int]*node{},
-		members: launch.NewCluster(freeport.Find(t, 6)), tap: tap{errors: map[string]map[string]bool{}}}
+		members: launch.NewCluster(freeport.Find(t, 6))}
 	for _, m := range c.members {
 		c.nodes[m.ID] = &node{Member: m, advertised: freeAddr(t), dir: testenv.MemDir(t)}
 		c.controllers = append(c.controllers, freeAddr(t))
@@ -133,10 +132,7 @@ func (c *comparedCluster) start(t *testing.T, ids ...int) {
 	for _, id := range ids {
 		n := c.nodes[id]
 		harness.Must(t, n.process.AwaitListener(t.Context(), n.Client))
-		ln, err := net.Listen("tcp", n.advertised)
-		harness.Must(t, err)
-		n.listener = ln
-		tcpproxy.Start(c.t, c.tap.proxy(ln, n.Client))
+		n.listener = c.tap.listen(c.t, n.advertised, n.Client)
 	}
 }
 

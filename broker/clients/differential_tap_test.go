@@ -10,19 +10,22 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/tcpproxy"
 )
 
 // tap forwards the clients' connections, and records the partition errors in Produce, Fetch and ListOffsets responses. Those show
-// why a client retried, which most libraries do not tell the application.
+// why a client retried, which most libraries do not tell the application. The zero value is ready to use.
 type tap struct {
 	mu     sync.Mutex
 	errors map[string]map[string]bool // such as "Produce NOT_ENOUGH_REPLICAS", by client ID
+	gaps   sequenceGaps
 }
 
 // of returns the errors that a client has been sent.
@@ -32,14 +35,16 @@ func (t *tap) of(client string) []string {
 	return slices.Sorted(maps.Keys(t.errors[client]))
 }
 
-// proxy returns the options of the proxy in front of one broker.
-func (t *tap) proxy(ln net.Listener, broker string) tcpproxy.Options {
+// listen forwards the connections at an address to a broker, until the listener is closed.
+func (t *tap) listen(test *testing.T, address, broker string) net.Listener {
+	ln, err := net.Listen("tcp", address)
+	harness.Must(test, err)
 	type requestID struct {
 		client      net.Conn
 		correlation [4]byte
 	}
 	var requests sync.Map
-	return tcpproxy.Options{
+	tcpproxy.Start(test, tcpproxy.Options{
 		Listener: ln, Dial: tcpproxy.To(broker),
 		Requests: func(server, client net.Conn) {
 			copyFrames(server, client, func(request []byte) { requests.Store(requestID{client, [4]byte(request[4:])}, request) })
@@ -47,11 +52,12 @@ func (t *tap) proxy(ln net.Listener, broker string) tcpproxy.Options {
 		Responses: func(client, server net.Conn) {
 			copyFrames(client, server, func(response []byte) {
 				if request, ok := requests.LoadAndDelete(requestID{client, [4]byte(response)}); ok {
-					t.inspect(request.([]byte), response)
+					t.inspect(client, request.([]byte), response)
 				}
 			})
 		},
-	}
+	})
+	return ln
 }
 
 // copyFrames passes each frame to see before it forwards it.
@@ -72,7 +78,7 @@ func copyFrames(dst io.Writer, src io.Reader, see func(frame []byte)) {
 	}
 }
 
-func (t *tap) inspect(request, response []byte) {
+func (t *tap) inspect(conn net.Conn, request, response []byte) {
 	header := kbin.Reader{Src: request}
 	key, version, _, client := kmsg.Key(header.Int16()), header.Int16(), header.Int32(), header.NullableString()
 	if client == nil || (key != kmsg.Produce && key != kmsg.Fetch && key != kmsg.ListOffsets) {
@@ -86,6 +92,16 @@ func (t *tap) inspect(request, response []byte) {
 	if err := decoded.ReadFrom(body.Src); err != nil {
 		t.add(*client, fmt.Sprint(key.Name(), " cannot be decoded: ", err))
 	}
+	if produced, ok := decoded.(*kmsg.ProduceResponse); ok {
+		if produced.IsFlexible() {
+			kmsg.SkipTags(&header)
+		}
+		sent := kmsg.ProduceRequest{Version: version}
+		if err := sent.ReadFrom(header.Src); err != nil {
+			t.add(*client, fmt.Sprint("the Produce request cannot be decoded: ", err))
+		}
+		t.gaps.observe(conn, *client, &sent, produced)
+	}
 	for _, code := range partitionCodes(decoded) {
 		if code != 0 {
 			t.add(*client, key.Name()+" "+kerr.TypedErrorForCode(code).Message)
@@ -96,6 +112,9 @@ func (t *tap) inspect(request, response []byte) {
 func (t *tap) add(client, text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.errors == nil {
+		t.errors = map[string]map[string]bool{}
+	}
 	if t.errors[client] == nil {
 		t.errors[client] = map[string]bool{}
 	}

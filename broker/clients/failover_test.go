@@ -34,12 +34,22 @@ type testCluster struct {
 	set     []string // additional settings of every broker
 	// advertised has the address of a proxy in front of each broker, if there is one.
 	advertised [3]string
+	tap        *tap // if not nil, it is that proxy, and listens only while its broker runs
+	tapped     [3]net.Listener
 }
 
 func startTestCluster(t *testing.T, set ...string) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3), set: set}
+	return startTappedCluster(t, nil, set...)
+}
+
+func startTappedCluster(t *testing.T, tap *tap, set ...string) *testCluster {
+	t.Helper()
+	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3), set: set, tap: tap}
 	for i := range c.members {
+		if tap != nil {
+			c.advertised[i] = freeAddr(t)
+		}
 		c.dirs = append(c.dirs, t.TempDir())
 		c.start(i)
 	}
@@ -52,6 +62,9 @@ func (c *testCluster) start(i int) {
 		set = append(set, "advertised.listeners=PLAINTEXT://"+c.advertised[i])
 	}
 	c.procs[i] = spawn(c.t, brokerCommand(c.t, c.dirs[i], append(set, c.set...)...))
+	if c.tap != nil {
+		c.tapped[i] = c.tap.listen(c.t, c.advertised[i], c.members[i].Client)
+	}
 }
 
 // stop signals a broker and waits for it to exit.
@@ -63,6 +76,9 @@ func (c *testCluster) stop(i int, by syscall.Signal) {
 	c.procs[i].Signal(by)
 	if _, err := c.procs[i].Wait(); err != nil {
 		c.t.Fatal(err)
+	}
+	if c.tap != nil {
+		c.tapped[i].Close()
 	}
 }
 

@@ -23,7 +23,7 @@ func TestFirstBatchBehindGateway(t *testing.T) {
 	g := &gateway{t: t, released: make(chan struct{})}
 	release := sync.OnceFunc(func() { close(g.released) })
 	defer release()
-	d := startDeliveryRun(t, rowLimit)
+	d := startDeliveryRun(t, nil, rowLimit)
 	for i, backend := range d.members.Clients() {
 		d.advertised[i] = g.listen(backend)
 	}
