@@ -11,8 +11,9 @@ const (
 	maxRawWait = time.Millisecond
 	// Writes that are further apart than rareWrites cost too little CPU time to matter.
 	rareWrites = 10 * time.Millisecond
-	// lightLoad is the number of busy processors, the committer's included, below which the process can spare one.
-	lightLoad  = 0.7
+	// lightLoad is the number of busy processors, the committer's included, below which the process can spare one. A
+	// producer that sends after each acknowledgement keeps the committer or its connection busy throughout, and exceeds it.
+	lightLoad  = 0.9
 	loadWindow = 40 * time.Millisecond
 )
 

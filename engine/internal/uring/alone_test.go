@@ -63,6 +63,7 @@ func TestLightLoad(t *testing.T) {
 		light              bool
 	}{
 		"small requests":     {250, 250, 500, 2, true},
+		"a slow machine":     {300, 450, 500, 2, true},
 		"the only processor": {250, 250, 500, 1, false},
 		"busy consumers":     {1500, 250, 500, 2, false},
 		"a closed loop":      {150, 800, 2000, 8, false},
