@@ -6,8 +6,12 @@ import "unicode/utf16"
 // absolute value of Java's String.hashCode, modulo n.
 func ForKey(key string, n int) int {
 	var h int32
-	for _, unit := range utf16.Encode([]rune(key)) {
-		h = 31*h + int32(unit)
+	for _, r := range key {
+		if utf16.RuneLen(r) == 2 {
+			high, low := utf16.EncodeRune(r)
+			h, r = 31*h+high, low
+		}
+		h = 31*h + r
 	}
 	if h == -1<<31 {
 		return 0 // Kafka's Utils.abs
