@@ -126,7 +126,8 @@ func TestFloodOfState(t *testing.T) {
 	const endless = 100_000
 	memberState.fill(careless, "%03d", 1) // Its group exists before the budget is full.
 	ids := idState.flood(t, p, "%030000d", endless)
-	groups, members := groupState.fill(careless, "%02000d", endless), memberState.fill(careless, "%030000d", endless)
+	// Each join sorts the members. IDs that differ only at their ends would make that take minutes on an emulated CPU.
+	groups, members := groupState.fill(careless, "%02000d", endless), memberState.fill(careless, "000%-29997d", endless)
 	t.Logf("%d IDs, %d groups and %d members take %d MiB", ids, groups, members, g.anonymous(t)>>20)
 	if ids*30_000 < cgroupLimit/3 || max(ids, groups, members) == endless {
 		t.Error("a lone user must get a third of the memory, and then be refused")
