@@ -4,6 +4,10 @@
 version: 2
 project_name: streambus
 
+# A build without a tag has the last version in internal/release/releases.txt.
+snapshot:
+  version_template: 0.8.0
+
 before:
   hooks:
     - go mod verify
@@ -21,7 +25,7 @@ builds:
     env: [CGO_ENABLED=0]
     goos: [linux, darwin]
     goarch: [amd64, arm64]
-    flags: [-trimpath, -buildvcs=true] # the second fails where it could not be told which version this is
+    flags: [-trimpath, -buildvcs=true] # the second fails where it could not be told which commit this is
     tags: [iouring]
     ldflags: ["-checklinkname=0 -s -w"]
     mod_timestamp: "{{ .CommitTimestamp }}"

@@ -165,7 +165,7 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 	$(GO) tool cover -func $(COVERAGE)/all.cover | tail -1
 
 # RELEASE is the commit of the last release.
-RELEASE ?= fc645f23
+RELEASE ?= $(shell awk '!/^\#/ && $$2 {commit = $$2} END {print commit}' internal/release/releases.txt)
 
 include bench/suites.mk bench/compare.mk
 

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -94,13 +92,4 @@ func closeHTTP(s *httpd.Server) error {
 	ctx, cancel := context.WithTimeout(context.Background(), httpShutdownTimeout)
 	defer cancel()
 	return s.Close(ctx)
-}
-
-// buildVersion returns the labels of streambus_build_info.
-func buildVersion() (version, goVersion string) {
-	version = "unknown"
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		version = info.Main.Version
-	}
-	return version, runtime.Version()
 }

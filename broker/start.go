@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
@@ -26,6 +27,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/metrics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/release"
 	"github.com/streambus/streambus/internal/steady"
 )
 
@@ -73,7 +75,7 @@ func (b *Broker) openProbes(context.Context) (err error) {
 	for _, x := range b.listeners.certificates {
 		b.health.Add(x)
 	}
-	version, goVersion := buildVersion()
+	version, goVersion := release.Running().Version, runtime.Version()
 	b.metrics = metrics.New(version, goVersion, b.health.State)
 	if b.http, err = b.openHTTP(); err != nil {
 		return err

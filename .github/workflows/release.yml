@@ -23,6 +23,10 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
+      - name: the tag is the version that the programs report
+        run: |
+          make build
+          test "$(bin/streambus version --json | jq -r .version)" = "$GITHUB_REF_NAME"
       - run: make test-release
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients platforms

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	versions "github.com/streambus/streambus/internal/release"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -60,8 +61,8 @@ func release(t *testing.T, source, programs, version string, allFormats bool) st
 	return dir + "/dist"
 }
 
-// dynamicUserRelease is the last release whose unit has DynamicUser=yes.
-const dynamicUserRelease = "b95aee68"
+// dynamicUserRelease is the commit of the last release whose unit has DynamicUser=yes.
+var dynamicUserRelease = versions.Commit("0.4")
 
 // previousRelease packages dynamicUserRelease from the git history. Only its broker is compiled.
 func previousRelease(t *testing.T, version string) string {

@@ -116,23 +116,6 @@ func TestRecordsInJSON(t *testing.T) {
 	}
 }
 
-// TestCommitOfGoInstall checks that the commit is parsed from a pseudo-version.
-func TestCommitOfGoInstall(t *testing.T) {
-	for version, want := range map[string]string{
-		"v0.0.0-20261218174301-0054844abcde": "0054844abcde", "v1.2.4-0.20261218174301-0054844abcde": "0054844abcde",
-		"v1.2.3-pre.0.20261218174301-0054844abcde+dirty": "0054844abcde",
-		"v1.2.3": "", "(devel)": "",
-	} {
-		got := ""
-		if m := pseudoVersion.FindStringSubmatch(version); m != nil {
-			got = m[1]
-		}
-		if got != want {
-			t.Errorf("%s: %q, want %q", version, got, want)
-		}
-	}
-}
-
 // onTerminal returns the lines that write sends to an 80-column terminal.
 func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 	t.Helper()

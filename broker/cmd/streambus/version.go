@@ -3,14 +3,13 @@ package main
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/internal/server/api"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/release"
 )
 
 // versionInfo is the output of the version command.
@@ -58,30 +57,14 @@ func versionCommand() *cobra.Command {
 }
 
 func buildVersion() versionInfo {
-	a := versionInfo{Version: "unknown", Commit: "unknown", Go: runtime.Version(),
+	b := release.Running()
+	a := versionInfo{Version: b.Version, Commit: b.Commit, Modified: b.Modified, Go: runtime.Version(),
 		Platform: runtime.GOOS + "/" + runtime.GOARCH, IO: engine.IO()}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		a.Version = info.Main.Version
-		for _, s := range info.Settings {
-			switch s.Key {
-			case "vcs.revision":
-				a.Commit = s.Value
-			case "vcs.modified":
-				a.Modified = s.Value == "true"
-			}
-		}
-	}
-	if m := pseudoVersion.FindStringSubmatch(a.Version); a.Commit == "unknown" && m != nil {
-		a.Commit = m[1]
-	}
 	for _, r := range api.Served() {
 		a.APIs = append(a.APIs, apiRange{int16(r.Key), r.Key.String(), r.Min, r.Max})
 	}
 	return a
 }
-
-// pseudoVersion extracts the commit from the version of a go install build, such as v0.0.0-20261218174301-0054844abcde.
-var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(?:\+.*)?$`)
 
 // String returns the line that --version prints.
 func (a versionInfo) String() string {

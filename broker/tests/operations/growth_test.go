@@ -70,7 +70,7 @@ func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 // the other two have all the data.
 func TestGrowth(t *testing.T) {
 	t.Parallel()
-	dir := harness.ReleasedDir(t, "0054844")
+	dir := harness.ReleasedDir(t, "0.1")
 	members := launch.NewCluster(freeport.Find(t, 6))
 	first := harness.Start(t, dir, "listeners=PLAINTEXT://"+members[0].Client, keepForever)
 	addr := first.Endpoint

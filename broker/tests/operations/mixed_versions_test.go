@@ -20,6 +20,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/internal/release"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,25 +28,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// releases are the commits from which a rolling upgrade must work. The first has no schema registry.
-var releases = []string{"dc86f5ea", "b95aee68", "6892f369", "e08eeefc", "fc645f23"}
+func lastRelease() string {
+	earlier := release.Earlier()
+	return earlier[len(earlier)-1].Version
+}
 
-func lastRelease() string { return releases[len(releases)-1] }
+// firstClustered is the first release that runs as a cluster. It has no schema registry.
+const firstClustered = "0.2"
 
-// releasedProgram returns the streambus binary of a release: the one that TEST_BINARY_ and the commit name, or in a nightly
-// run one built from the git history. Otherwise it skips the test.
-func releasedProgram(t *testing.T, release string) string {
+// binaryVariable returns the environment variable that may name a release's streambus binary, such as TEST_BINARY_0_7.
+func binaryVariable(version string) string {
+	return "TEST_BINARY_" + strings.ReplaceAll(version, ".", "_")
+}
+
+// releasedProgram returns the streambus binary of a release: the one in its binaryVariable, or in a nightly run one built
+// from the git history. Otherwise it skips the test.
+func releasedProgram(t *testing.T, version string) string {
 	t.Helper()
-	if program := os.Getenv("TEST_BINARY_" + release); program != "" {
+	if program := os.Getenv(binaryVariable(version)); program != "" {
 		return program
 	}
 	if !testenv.Nightly() {
-		t.Skipf("set TEST_NIGHTLY=1 to build %s, or TEST_BINARY_%[1]s to a binary of it", release)
+		t.Skipf("set TEST_NIGHTLY=1 to build %s, or %s to a binary of it", version, binaryVariable(version))
 	}
 	dir := t.TempDir()
 	archive, program := filepath.Join(dir, "source.tar"), filepath.Join(dir, "streambus")
 	for _, args := range [][]string{
-		{"git", "-C", testenv.Root(), "archive", "-o", archive, release},
+		{"git", "-C", testenv.Root(), "archive", "-o", archive, release.Commit(version)},
 		{"tar", "-C", dir, "-xf", archive},
 		{"go", "build", "-C", dir, "-buildvcs=false", "-tags=iouring", "-ldflags=-checklinkname=0", "-o", program, "./broker/cmd/streambus"},
 	} {
@@ -60,8 +69,8 @@ func releasedProgram(t *testing.T, release string) string {
 // partition that the others follow, takes admin requests and coordinates a transaction. The first mixed state has an old
 // controller, the second a new one.
 func TestMixedVersions(t *testing.T) {
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) { upgradeUnderLoad(t, releasedProgram(t, release), testenv.Program(t, "streambus")) })
+	for _, version := range []string{firstClustered, "0.4", "0.5", "0.6", lastRelease()} {
+		t.Run(version, func(t *testing.T) { upgradeUnderLoad(t, releasedProgram(t, version), testenv.Program(t, "streambus")) })
 	}
 }
 
@@ -92,7 +101,7 @@ func upgradeUnderLoad(t *testing.T, old, current string) {
 // The schema registry refuses writes until every broker can protect its topic. A broker without the registry still
 // starts and replicates once the registry and validation are in use.
 func TestMixedVersionsSchemas(t *testing.T) {
-	old, current := releasedProgram(t, releases[0]), testenv.Program(t, "streambus")
+	old, current := releasedProgram(t, firstClustered), testenv.Program(t, "streambus")
 	c := startMixed(t, old)
 	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, "load"); err != nil { // restart waits for its ISR
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func TestOrdinaryMonth(t *testing.T) {
 		m.hasPromtool = true
 	})
 	first := m.program
-	if testenv.Nightly() || os.Getenv("TEST_BINARY_"+lastRelease()) != "" {
+	if testenv.Nightly() || os.Getenv(binaryVariable(lastRelease())) != "" {
 		first = releasedProgram(t, lastRelease())
 	}
 	m.installation = install(t, monthDir(t), first, acceleratedTimers...)

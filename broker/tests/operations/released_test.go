@@ -10,18 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The data directories of the last releases open whole after a kill, also after a repair. e08eeefc kept no copy of its
+// The data directories of the last releases open whole after a kill, also after a repair. 0.6 kept no copy of its
 // checkpoint.
 func TestDirectoryOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"e08eeefc", "fc645f23"} {
-		t.Run(release, func(t *testing.T) { opensWhole(t, release) })
+	for _, version := range []string{"0.6", "0.7"} {
+		t.Run(version, func(t *testing.T) { opensWhole(t, version) })
 	}
 }
 
-func opensWhole(t *testing.T, release string) {
+func opensWhole(t *testing.T, version string) {
 	for _, repaired := range []bool{false, true} {
-		dir := harness.ReleasedDir(t, release)
+		dir := harness.ReleasedDir(t, version)
 		if fs := harness.DiskOf(dir); repaired {
 			harness.Must(t, errors.Join(fs.Remove(filepath.Join(dir, "checkpoint")), engine.RebuildCheckpoint(fs, dir)))
 		}

@@ -256,7 +256,7 @@ func TestJAASConfigIsRejected(t *testing.T) {
 // Credentials stored by a release without SASL support still work.
 func TestReleasedCredentialsWork(t *testing.T) {
 	t.Parallel()
-	b := harness.StartSASL(t, harness.ReleasedDir(t, "0054844"))
+	b := harness.StartSASL(t, harness.ReleasedDir(t, "0.1"))
 	alice := scram.Auth{User: "alice", Pass: "wonderland"}
 	if err := b.Authenticate(alice.AsSha512Mechanism()); err != nil {
 		t.Error(err)

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
+	"github.com/streambus/streambus/internal/release"
 )
 
 // buildInfo identifies this build.
@@ -20,29 +20,8 @@ type buildInfo struct {
 }
 
 func readBuildInfo() buildInfo {
-	info, _ := debug.ReadBuildInfo() // nil if unavailable
-	return about(info)
-}
-
-// about extracts the version that the go command embedded: a release tag, a pseudo-version, or "(devel)" without VCS
-// information.
-func about(info *debug.BuildInfo) buildInfo {
-	b := buildInfo{Version: "unknown", Commit: "unknown", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
-	if info == nil {
-		return b
-	}
-	if info.Main.Version != "" {
-		b.Version = info.Main.Version
-	}
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
-			b.Commit = s.Value
-		case "vcs.modified":
-			b.Dirty = s.Value == "true"
-		}
-	}
-	return b
+	b := release.Running()
+	return buildInfo{Version: b.Version, Commit: b.Commit, Dirty: b.Modified, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 }
 
 func newVersion(stdout io.Writer) *cobra.Command {

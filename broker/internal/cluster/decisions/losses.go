@@ -12,7 +12,7 @@ func LastLoss(i *meta.Image, p meta.PartitionID, current batch.Epoch) batch.Epoc
 }
 
 // canLose reports whether a broker's suspect log of a topic may lack committed records. Otherwise a power cut has made it
-// suspect by tearing a write that was never acknowledged. The registration alone does not tell: fc645f23 omits
+// suspect by tearing a write that was never acknowledged. The registration alone does not tell: 0.7 omits
 // meta.LossyStart.
 func (c *change) canLose(t *meta.Topic, broker int32) bool {
 	return c.image.Registered[broker].HadLossyStart() || (c.policy.Relaxed != nil && c.policy.Relaxed(t))

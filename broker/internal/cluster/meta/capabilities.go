@@ -35,7 +35,7 @@ const ReplicaVerification = "streambus.replica.verification"
 const TopicDefaults = "streambus.topic.defaults"
 
 // UnstableDigests is the capability of a broker to compute digests of the records above the last stable offset. Every
-// release with ReplicaVerification has it, but 6892f369 looks for it.
+// release with ReplicaVerification has it, but 0.5 looks for it.
 const UnstableDigests = "streambus.unstable.digests"
 
 // RetryChecks is the capability of a broker to tell a retry from the batch of another cluster's producer with the same ID.

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/release"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -97,9 +98,9 @@ func FlipBit(t *testing.T, fs disk.FS, path string, at int) {
 }
 
 // ReleasedDir unpacks a data directory that a released version wrote before it was killed.
-func ReleasedDir(t *testing.T, commit string) (dir string) {
+func ReleasedDir(t *testing.T, version string) (dir string) {
 	t.Helper()
-	f, err := os.Open(filepath.Join(testenv.Root(), "broker", "tests", "testdata", "released", commit+".tar.gz"))
+	f, err := os.Open(filepath.Join(testenv.Root(), "broker", "tests", "testdata", "released", release.Commit(version)+".tar.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}

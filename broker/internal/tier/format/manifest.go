@@ -44,7 +44,7 @@ type PageRef struct {
 	CRC          uint32       `json:"crc32c"` // of the encoded page
 	// Lost means that there is no such page. Stamp is that of an earlier manifest, which was unreadable and has the entries.
 	Lost bool `json:"lost,omitempty"`
-	// Clipped is the part of Size that is in clipped objects. A broker of release 9d04cc6a drops it.
+	// Clipped is the part of Size that is in clipped objects. A broker of release 0.3 drops it.
 	Clipped int64 `json:"clipped,omitempty"`
 }
 
