@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 )
 
 var (
@@ -40,7 +40,7 @@ func startTrio(b *testing.B, programs [3]string, link *slowLink) *trio {
 	c, peers := &trio{}, []string{freeAddr(b), freeAddr(b), freeAddr(b)}
 	for i, peer := range peers {
 		s, failpoints := startWithFault(b, programs[i], "1 delay=0s full=false skew=0s\n", func(addr string) []string {
-			settings := append(launch.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=2",
+			settings := append(child.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=2",
 				"log.retention.check.interval.ms=1000")
 			if i == 2 && link != nil {
 				settings = append(settings, fmt.Sprintf("inter.broker.address.overrides=%s=%s,%s=%s",

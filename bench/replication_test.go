@@ -8,7 +8,7 @@ import (
 
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/benchrun"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -64,7 +64,7 @@ func startSlowCluster(b testing.TB) *server {
 	var servers []*server
 	for i, peer := range peers {
 		servers = append(servers, startSlow(b, func(addr string) []string {
-			return append(launch.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=3")
+			return append(child.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=3")
 		}))
 	}
 	for _, s := range servers {

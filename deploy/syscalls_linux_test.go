@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -166,7 +167,7 @@ var tracedCall = regexp.MustCompile(`(?m)^\d+ +([a-z]\w+)\((AF_\w+)?`)
 // traceBroker returns the system calls of a broker that starts, serves some commands, and stops.
 func traceBroker(t *testing.T, dir, io string, commands ...string) string {
 	program, trace := testenv.Program(t, "streambus"), filepath.Join(t.TempDir(), "trace")
-	broker := launch.Broker(program, dir, "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=http://127.0.0.1:0",
+	broker := child.Broker(program, dir, "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=http://127.0.0.1:0",
 		"web.listeners=http://127.0.0.1:0", "log.reserve.bytes=0", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1")
 	// With -D the broker is the child, and gets the signals.
 	p := launch.Run(t, exec.Command("strace", slices.Concat([]string{"-D", "-f", "-s0", "-o", trace}, broker.Args, []string{"--io", io})...))

@@ -16,7 +16,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 )
 
 //go:embed peer.star
@@ -25,7 +25,7 @@ var peerStar []byte
 // kafkaTool runs one of Kafka's tools and returns its output.
 func (p *paths) kafkaTool(ctx context.Context, main string, args ...string) (string, error) {
 	const heap = "-Xmx512M" // as in bin/kafka-producer-perf-test.sh
-	cmd := exec.CommandContext(ctx, "java", launch.Java(p.jars, heap+" "+harness.KafkaJVM,
+	cmd := exec.CommandContext(ctx, "java", child.Java(p.jars, heap+" "+harness.KafkaJVM,
 		append([]string{"org.apache.kafka.tools." + main}, args...)...)...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -11,13 +11,13 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 )
 
 // Broker is one broker of a Cluster. It keeps its ID, address and data across restarts.
 type Broker struct {
 	c       *Cluster
-	member  launch.Member
+	member  child.Member
 	webPort int
 	dir     string
 	memory  *disk.Mem // nil with OnDisk
@@ -31,7 +31,7 @@ type Broker struct {
 // errKilled fails the disk operations that a killed broker still attempts.
 var errKilled = errors.New("the broker was killed")
 
-func newBroker(c *Cluster, m launch.Member) *Broker {
+func newBroker(c *Cluster, m child.Member) *Broker {
 	b := &Broker{c: c, member: m, webPort: freeport.Find(c.t, 1)[0]}
 	if c.o.onDisk {
 		b.dir = c.tempDir()

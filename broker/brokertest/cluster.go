@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/certs"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/backoff"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 )
 
@@ -31,7 +32,7 @@ type Cluster struct {
 	t       testing.TB
 	o       options
 	brokers []*Broker
-	members launch.Cluster
+	members child.Cluster
 	files   string // the directory of the certificates and the users file; "" if there are none
 	admin   user   // the zero value if clients do not authenticate
 	logs    logBuffer
@@ -49,7 +50,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	}
 	c.logs.echo = c.o.log
 	c.check(c.writeSecurityFiles())
-	c.members = launch.NewCluster(freeport.Find(t, 2*c.o.brokers))
+	c.members = child.NewCluster(freeport.Find(t, 2*c.o.brokers))
 	for _, m := range c.members {
 		m.Protocol = string(c.protocol())
 		c.brokers = append(c.brokers, newBroker(c, m))

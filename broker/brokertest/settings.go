@@ -8,7 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 )
 
 const usersFile = "users"
@@ -26,9 +26,9 @@ func (b *Broker) settings() []string {
 // webURL returns the address of a broker's console and schema registry.
 func (c *Cluster) webURL(b *Broker) string {
 	if c.o.tls {
-		return "https://" + launch.Loopback(b.webPort)
+		return "https://" + child.Loopback(b.webPort)
 	}
-	return "http://" + launch.Loopback(b.webPort)
+	return "http://" + child.Loopback(b.webPort)
 }
 
 // protocol returns the security protocol of the client listener.

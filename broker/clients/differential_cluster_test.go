@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -41,7 +42,7 @@ const stallTime = 4 * time.Second
 
 // node is a broker of either product, behind a tap.
 type node struct {
-	launch.Member
+	child.Member
 	advertised string // the tap's address
 	dir        string
 	process    *launch.Process
@@ -82,8 +83,8 @@ var streamBus = product{
 
 var apacheKafka = product{
 	command: func(c *comparedCluster, n *node) *exec.Cmd {
-		cmd, err := launch.Kafka{Jars: requireJars(c.t, "kafka-4"), Dir: n.dir, Voters: c.controllers, Index: n.ID - 1,
-			Listeners: []launch.Listener{{Name: "BROKERS", Addr: n.Peer}, {Name: "PLAINTEXT", Addr: n.Client, Advertised: n.advertised}},
+		cmd, err := child.Kafka{Jars: requireJars(c.t, "kafka-4"), Dir: n.dir, Voters: c.controllers, Index: n.ID - 1,
+			Listeners: []child.Listener{{Name: "BROKERS", Addr: n.Peer}, {Name: "PLAINTEXT", Addr: n.Client, Advertised: n.advertised}},
 			Settings:  slices.Concat(kafkaTimeouts, c.settings),
 		}.Command()
 		harness.Must(c.t, err)
@@ -102,7 +103,7 @@ type comparedCluster struct {
 	product
 	t           *testing.T
 	settings    []string
-	members     launch.Cluster
+	members     child.Cluster
 	controllers []string      // the addresses of Kafka's controller listeners
 	nodes       map[int]*node // by broker ID
 	tap         tap
@@ -110,7 +111,7 @@ type comparedCluster struct {
 
 func startComparedCluster(t *testing.T, p product, settings []string) *comparedCluster {
 	c := &comparedCluster{product: p, t: t, settings: slices.Concat(comparedSettings, settings), nodes: map[int]*node{},
-		members: launch.NewCluster(freeport.Find(t, 6))}
+		members: child.NewCluster(freeport.Find(t, 6))}
 	for _, m := range c.members {
 		c.nodes[m.ID] = &node{Member: m, advertised: freeAddr(t), dir: testenv.MemDir(t)}
 		c.controllers = append(c.controllers, freeAddr(t))

@@ -22,13 +22,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 )
 
 // testCluster is a cluster of three broker processes.
 type testCluster struct {
 	t       *testing.T
-	members launch.Cluster
+	members child.Cluster
 	dirs    []string
 	procs   []*launch.Process
 	set     []string // additional settings of every broker
@@ -45,7 +46,7 @@ func startTestCluster(t *testing.T, set ...string) *testCluster {
 
 func startTappedCluster(t *testing.T, tap *tap, set ...string) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, members: launch.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3), set: set, tap: tap}
+	c := &testCluster{t: t, members: child.NewCluster(freeport.Find(t, 6)), procs: make([]*launch.Process, 3), set: set, tap: tap}
 	for i := range c.members {
 		if tap != nil {
 			c.advertised[i] = freeAddr(t)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -22,7 +23,7 @@ type peer struct {
 	proxy    *proxy
 
 	// Kafka's additional listeners and settings
-	listeners []launch.Listener
+	listeners []child.Listener
 	settings  []string
 }
 
@@ -81,8 +82,8 @@ func (p *peer) startCluster(t *testing.T) {
 func (p *peer) startKafka(t *testing.T) {
 	p.name = "Apache Kafka " + kafkaVersion
 	backend := freeAddr(t)
-	cmd, err := launch.Kafka{Jars: requireJars(t, "kafka-4"), Dir: p.dataDir,
-		Listeners: append([]launch.Listener{
+	cmd, err := child.Kafka{Jars: requireJars(t, "kafka-4"), Dir: p.dataDir,
+		Listeners: append([]child.Listener{
 			{Name: "INTERNAL", Addr: freeAddr(t)}, {Name: "PLAINTEXT", Addr: backend, Advertised: p.addr},
 		}, p.listeners...),
 		Settings: append([]string{
@@ -99,12 +100,12 @@ func (p *peer) startKafka(t *testing.T) {
 	p.proxy.serve(backend)
 }
 
-func freeAddr(t *testing.T) string { return launch.Loopback(freeport.Find(t, 1)[0]) }
+func freeAddr(t *testing.T) string { return child.Loopback(freeport.Find(t, 1)[0]) }
 
 // brokerCommand returns the command of a StreamBus broker with a small data directory.
 func brokerCommand(t *testing.T, dir string, set ...string) *exec.Cmd {
 	t.Helper()
-	return launch.Broker(testenv.Program(t, "streambus"), dir, append([]string{"http.listeners=", "group.initial.rebalance.delay.ms=100",
+	return child.Broker(testenv.Program(t, "streambus"), dir, append([]string{"http.listeners=", "group.initial.rebalance.delay.ms=100",
 		"commit.log.file.bytes=16777216", "commit.log.files=2", "log.reserve.bytes=0"}, set...)...)
 }
 

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 )
 
@@ -48,7 +49,7 @@ func requireJars(t *testing.T, name string) string {
 
 // jvm returns the arguments for a JVM that starts quickly on few cores.
 func jvm(jars string, args ...string) []string {
-	return launch.Java(jars, launch.QuickJVM, args...)
+	return child.Java(jars, child.QuickJVM, args...)
 }
 
 // program runs a program that prints "cell <tab> pass|fail|n.a. <tab> reason" for each cell, and "version <tab> text".

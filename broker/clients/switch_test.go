@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -33,14 +34,14 @@ var switchWays = flag.String("switch.ways", "", "the handovers of TestSwitches, 
 // site is a cluster of three. Its listener APPS advertises the fronts, which both sites share as they would host names.
 type site struct {
 	t          *testing.T
-	members    launch.Cluster
+	members    child.Cluster
 	fronts     []*proxy
 	apps, dirs []string
 	procs      []*launch.Process
 }
 
 func startSite(t *testing.T, fronts []*proxy) *site {
-	s := &site{t: t, members: launch.NewCluster(freeport.Find(t, 6)), fronts: fronts, procs: make([]*launch.Process, len(fronts))}
+	s := &site{t: t, members: child.NewCluster(freeport.Find(t, 6)), fronts: fronts, procs: make([]*launch.Process, len(fronts))}
 	for range fronts {
 		s.apps, s.dirs = append(s.apps, freeAddr(t)), append(s.dirs, testenv.MemDir(t))
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/mirrortest"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -318,7 +319,7 @@ func TestTakeOver(t *testing.T) {
 func TestMirrorFromKafka(t *testing.T) {
 	requireJars(t, "kafka-4")
 	kafka, sasl := newPeer(t), freeAddr(t)
-	kafka.listeners = []launch.Listener{{Name: "SASL", Addr: sasl, Protocol: "SASL_PLAINTEXT"}}
+	kafka.listeners = []child.Listener{{Name: "SASL", Addr: sasl, Protocol: "SASL_PLAINTEXT"}}
 	kafka.settings = append([]string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 		"sasl.enabled.mechanisms=SCRAM-SHA-512",

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/launch"
 )
 
 // Command returns the command of a server that keeps its files in dir, which exists, and listens at addr.
@@ -21,7 +20,7 @@ const PageCache = "log.flush.interval.messages=9223372036854775807"
 func StreamBus(program string, settings ...string) Command {
 	return func(dir, addr string) (*exec.Cmd, error) {
 		own := []string{"listeners=PLAINTEXT://" + addr, "http.listeners="}
-		return launch.Broker(program, filepath.Join(dir, "data"), append(own, settings...)...), nil
+		return child.Broker(program, filepath.Join(dir, "data"), append(own, settings...)...), nil
 	}
 }
 
@@ -38,8 +37,8 @@ const KafkaNoDelays = "log.segment.delete.delay.ms=1 log.initial.task.delay.ms=1
 // node's log directory.
 func Kafka(jars string, settings ...string) Command {
 	return func(dir, addr string) (*exec.Cmd, error) {
-		return launch.Kafka{Jars: jars, JVM: KafkaHeap + " " + KafkaJVM, Dir: dir,
-			Listeners: []launch.Listener{{Name: "PLAINTEXT", Addr: addr}},
+		return child.Kafka{Jars: jars, JVM: KafkaHeap + " " + KafkaJVM, Dir: dir,
+			Listeners: []child.Listener{{Name: "PLAINTEXT", Addr: addr}},
 			Settings:  append(strings.Fields(KafkaNoDelays), settings...)}.Command()
 	}
 }
@@ -49,7 +48,7 @@ func StreamBusCluster(program string, n int, settings ...string) (commands []Com
 	peers, err := freeAddrs(n)
 	for i, peer := range peers {
 		commands = append(commands, func(dir, addr string) (*exec.Cmd, error) {
-			own := launch.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...)
+			own := child.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...)
 			return StreamBus(program, append(own, settings...)...)(dir, addr)
 		})
 	}
@@ -67,7 +66,7 @@ func KafkaCluster(jars string, n int, settings ...string) (commands []Command, e
 	for i := range n {
 		voters[i] = fmt.Sprintf("%d@%s", i+1, controllers[i])
 		commands = append(commands, func(dir, addr string) (*exec.Cmd, error) {
-			advertised := launch.Member{Client: addr, Peer: peers[i]}.Listeners()
+			advertised := child.Member{Client: addr, Peer: peers[i]}.Listeners()
 			own := []string{ // these override the settings of a single node
 				fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ","),
 				"listeners=" + advertised + ",CONTROLLER://" + controllers[i], "advertised.listeners=" + advertised,

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -67,7 +68,7 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: broker [ARG…]")
 	}
 	bin := filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], "streambus")
-	cmd := launch.Broker(bin, ts.MkAbs("data"), "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "commit.log.file.bytes=2097152",
+	cmd := child.Broker(bin, ts.MkAbs("data"), "listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "commit.log.file.bytes=2097152",
 		"commit.log.files=2", "group.initial.rebalance.delay.ms=0", "log.segment.bytes=65536", "log.reserve.bytes=0")
 	cmd.Args, cmd.Dir = append(cmd.Args, args...), ts.MkAbs(".")
 	p, err := launch.Start(cmd)

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -172,7 +172,7 @@ func TestDecommissionBroker(t *testing.T) {
 func TestMisconfiguredClusters(t *testing.T) {
 	testenv.RealTime(t)
 	t.Parallel()
-	members := launch.NewCluster(freeport.Find(t, 6))
+	members := child.NewCluster(freeport.Find(t, 6))
 	first, found := harness.Start(t, harness.MemDir(t), members[0].Settings()...), members[0].Peer
 	refused := func(dir, want string, set ...string) {
 		t.Helper()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,10 +27,10 @@ import (
 // writes and reset metadata requests, and still serve what it has committed.
 func TestIsolatedLeader(t *testing.T) {
 	t.Parallel()
-	members, httpPorts := launch.NewCluster(freeport.Find(t, 6)), freeport.Find(t, 3)
+	members, httpPorts := child.NewCluster(freeport.Find(t, 6)), freeport.Find(t, 3)
 	var all []*harness.Process
 	for i, m := range members {
-		set := append(m.Settings(members.Peers()...), "http.listeners=http://"+launch.Loopback(httpPorts[i]))
+		set := append(m.Settings(members.Peers()...), "http.listeners=http://"+child.Loopback(httpPorts[i]))
 		all = append(all, harness.SpawnCommand(t, harness.BrokerCommand(t, testenv.MemDir(t), set...)))
 	}
 	for _, p := range all {

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -18,7 +18,7 @@ import (
 // whichever broker the client tries first.
 func TestOverviewWithUnresponsiveBrokers(t *testing.T) {
 	t.Parallel()
-	members := launch.NewCluster(freeport.Find(t, 6))
+	members := child.NewCluster(freeport.Find(t, 6))
 	clients := members.Clients()
 	var all []*harness.Process
 	for _, m := range members {

@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,7 +16,7 @@ import (
 // the data and accepts metadata changes.
 func TestShrinkToOne(t *testing.T) {
 	t.Parallel()
-	members := launch.NewCluster(freeport.Find(t, 4))
+	members := child.NewCluster(freeport.Find(t, 4))
 	first := harness.Start(t, harness.MemDir(t), members[0].Settings()...)
 	second := harness.Start(t, harness.MemDir(t), members[1].Settings(members[0].Peer)...)
 	c := harness.Connect(t, second.Endpoint)

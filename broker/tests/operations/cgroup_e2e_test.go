@@ -21,7 +21,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -188,7 +188,7 @@ func TestStalledClientsHoldBoundedSocketMemory(t *testing.T) {
 }
 
 func TestScrapesTakeBoundedMemory(t *testing.T) {
-	g, address := newCgroup(t), launch.Loopback(freeport.Find(t, 1)[0])
+	g, address := newCgroup(t), child.Loopback(freeport.Find(t, 1)[0])
 	p := g.spawn(t, testenv.MemDir(t), "http.listeners=http://"+address)
 	c := harness.Dial(t, p.Endpoint)
 	for i := range 30 {

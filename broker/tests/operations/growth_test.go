@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -71,7 +71,7 @@ func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 func TestGrowth(t *testing.T) {
 	t.Parallel()
 	dir := harness.ReleasedDir(t, "0.1")
-	members := launch.NewCluster(freeport.Find(t, 6))
+	members := child.NewCluster(freeport.Find(t, 6))
 	first := harness.Start(t, dir, "listeners=PLAINTEXT://"+members[0].Client, keepForever)
 	addr := first.Endpoint
 	want := sumsOf(t, addr, "compacted", "going")

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
@@ -68,7 +68,7 @@ func TestOfflineCommandsKeepTheOwner(t *testing.T) {
 	run("topic", "create", "orders", "--brokers", p.Endpoint)
 	run("bucket", "--wait", "--brokers", p.Endpoint)
 	must(p.Shutdown())
-	p = harness.SpawnCommand(t, harness.BrokerCommand(t, member, launch.NewCluster(freeport.Find(t, 2))[0].Settings()...))
+	p = harness.SpawnCommand(t, harness.BrokerCommand(t, member, child.NewCluster(freeport.Find(t, 2))[0].Settings()...))
 	p.WaitReady()
 	must(p.Shutdown())
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -31,14 +31,14 @@ type installation struct {
 	t        *testing.T
 	dir      string
 	settings []string
-	founders launch.Cluster
+	founders child.Cluster
 	machines []*machine
 	skew     time.Duration
 }
 
 // machine is the place of one broker.
 type machine struct {
-	launch.Member
+	child.Member
 	dir, http, web string
 	process        *harness.Process
 	faults         *harness.FaultInjector
@@ -58,8 +58,8 @@ func install(t *testing.T, dir, program string, settings ...string) *installatio
 
 func (in *installation) addMachine() *machine {
 	id, ports := len(in.machines)+1, freeport.Find(in.t, 4)
-	m := &machine{dir: filepath.Join(in.dir, fmt.Sprint("data-", id)), http: launch.Loopback(ports[2]), web: launch.Loopback(ports[3]),
-		Member: launch.Member{ID: id, Client: launch.Loopback(ports[0]), Peer: launch.Loopback(ports[1]), Protocol: "SASL_PLAINTEXT"}}
+	m := &machine{dir: filepath.Join(in.dir, fmt.Sprint("data-", id)), http: child.Loopback(ports[2]), web: child.Loopback(ports[3]),
+		Member: child.Member{ID: id, Client: child.Loopback(ports[0]), Peer: child.Loopback(ports[1]), Protocol: "SASL_PLAINTEXT"}}
 	in.machines = append(in.machines, m)
 	return m
 }
@@ -69,7 +69,7 @@ func (in *installation) start(program string, machines ...*machine) {
 	in.t.Helper()
 	for _, m := range machines {
 		own := []string{"http.listeners=http://" + m.http, "web.listeners=http://" + m.web, "super.users=User:admin"}
-		cmd := launch.Broker(program, m.dir, slices.Concat(in.founders.Settings(m.Member), own, in.settings)...)
+		cmd := child.Broker(program, m.dir, slices.Concat(in.founders.Settings(m.Member), own, in.settings)...)
 		faults, theirs := harness.NewFailpoints(in.t, in.clockFault())
 		inherited, err := theirs.(*net.UnixConn).File()
 		harness.Must(in.t, err)

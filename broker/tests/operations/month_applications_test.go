@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -294,7 +294,7 @@ func (a *applications) describeTopics() {
 		}
 		harness.Must(t, os.WriteFile(properties, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"+
 			`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="apps" password="`+password+`";`), 0o600))
-		out, err := exec.CommandContext(ctx, "java", launch.Java(jars, launch.QuickJVM, "org.apache.kafka.tools.TopicCommand", "--describe",
+		out, err := exec.CommandContext(ctx, "java", child.Java(jars, child.QuickJVM, "org.apache.kafka.tools.TopicCommand", "--describe",
 			"--exclude-internal", "--bootstrap-server", a.machines[0].Client, "--command-config", properties)...).CombinedOutput()
 		if got := strings.Count(string(out), "PartitionCount"); err != nil || got != want {
 			t.Errorf("described %d of %d topics: %v\n%.2000s", got, want, err, out)

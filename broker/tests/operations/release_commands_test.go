@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -113,7 +113,7 @@ func runSteps(t *testing.T, command, brokers, format string) (results []result) 
 	in := install(t, testenv.MemDir(t), brokers, "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3")
 	bucket := "file://" + filepath.Join(in.dir, "bucket")
 	harness.Must(t, os.Mkdir(filepath.Join(in.dir, "bucket"), 0o700))
-	single := harness.SpawnCommand(t, launch.Broker(brokers, filepath.Join(in.dir, "single"), "listeners=PLAINTEXT://127.0.0.1:0",
+	single := harness.SpawnCommand(t, child.Broker(brokers, filepath.Join(in.dir, "single"), "listeners=PLAINTEXT://127.0.0.1:0",
 		"http.listeners=", "web.listeners=", "remote.storage.url="+bucket, "remote.upload.interval.ms=1000", "remote.backup.interval.ms=1000"))
 	single.WaitReady()
 	harness.Must(t, os.WriteFile(filepath.Join(in.dir, "order.avsc"), []byte(harness.AvroRecord("Order")), 0o600))

@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,7 +31,7 @@ type bulkBroker struct {
 var bulkModes = []string{"standalone", "cluster"}
 
 func startBulk(tb testing.TB, mode string) (b bulkBroker, stop func()) {
-	m := launch.NewCluster(freeport.Find(tb, 2))[0]
+	m := child.NewCluster(freeport.Find(tb, 2))[0]
 	set := []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
 		"listeners=PLAINTEXT://" + m.Client, "http.listeners=http://127.0.0.1:0",

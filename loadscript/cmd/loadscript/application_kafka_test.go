@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drill"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -232,7 +232,7 @@ func TestRealApplications(t *testing.T) {
 	if out, err := exec.Command("javac", "-proc:none", "-cp", jars+"/*", "-d", classes, "testdata/applications/Billing.java").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	java := append(strings.Fields("java -Xmx200m -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "+launch.QuickJVM), "-cp", jars+"/*:"+classes, "Billing")
+	java := append(strings.Fields("java -Xmx200m -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "+child.QuickJVM), "-cp", jars+"/*:"+classes, "Billing")
 	for _, o := range []cluster.Options{
 		{Kind: cluster.StreamBus, Binary: testenv.Program(t, "streambus")},
 		{Kind: cluster.Kafka, KafkaHome: jars, Config: []string{"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000"}},

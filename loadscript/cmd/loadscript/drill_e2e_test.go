@@ -104,13 +104,13 @@ func TestDrillOnStreamBus(t *testing.T) {
 		t.Skip("it takes a minute; set TEST_NIGHTLY=1")
 	}
 	dir := testenv.MemDir(t)
-	var cluster launch.Cluster
+	var cluster child.Cluster
 	for id := 1; id <= 3; id++ {
-		cluster = append(cluster, launch.Member{ID: id, Client: freeAddr(t), Peer: freeAddr(t)})
+		cluster = append(cluster, child.Member{ID: id, Client: freeAddr(t), Peer: freeAddr(t)})
 	}
 	var started []*launch.Process
 	for _, m := range cluster {
-		cmd := launch.Broker(testenv.Program(t, "streambus"), filepath.Join(dir, fmt.Sprint(m.ID)), cluster.Settings(m)...)
+		cmd := child.Broker(testenv.Program(t, "streambus"), filepath.Join(dir, fmt.Sprint(m.ID)), cluster.Settings(m)...)
 		started = append(started, supervise(t, dir, m.ID, cmd))
 	}
 	for _, p := range started {

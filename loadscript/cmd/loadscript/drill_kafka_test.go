@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -48,9 +48,9 @@ func TestDrillOnKafka(t *testing.T) {
 	var nodes []*exec.Cmd
 	for i, client := range clients {
 		peer := freeAddr(t)
-		node := launch.Kafka{
-			Jars: jars, JVM: launch.QuickJVM + " -Xmx256m", Dir: testenv.MemDir(t),
-			Listeners: []launch.Listener{{Name: "BROKERS", Addr: peer}, {Name: "CLIENTS", Addr: client, Protocol: "SASL_SSL"}},
+		node := child.Kafka{
+			Jars: jars, JVM: child.QuickJVM + " -Xmx256m", Dir: testenv.MemDir(t),
+			Listeners: []child.Listener{{Name: "BROKERS", Addr: peer}, {Name: "CLIENTS", Addr: client, Protocol: "SASL_SSL"}},
 			Settings: []string{
 				fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ","),
 				fmt.Sprintf("listeners=BROKERS://%s,CLIENTS://%s,CONTROLLER://%s", peer, client, controllers[i]),
@@ -80,7 +80,7 @@ func TestDrillOnKafka(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Kafka's own tool reads the same file. It succeeds once all three brokers have registered.
-	create := launch.Java(jars, launch.QuickJVM, "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", clients[0],
+	create := child.Java(jars, child.QuickJVM, "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", clients[0],
 		"--command-config", properties, "--create", "--if-not-exists", "--topic", "other", "--replication-factor", "3")
 	for attempt := 1; ; attempt++ {
 		out, err := exec.CommandContext(t.Context(), "java", create...).CombinedOutput()

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -113,7 +113,7 @@ func TestPerfTestBatchesLikeKafka(t *testing.T) {
 		}
 		return append(args, "--record-size", fmt.Sprint(l.size))
 	}
-	java := append(strings.Fields("-Xmx512m -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "+launch.QuickJVM), "-cp", jars+"/*",
+	java := append(strings.Fields("-Xmx512m -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "+child.QuickJVM), "-cp", jars+"/*",
 		"testdata/applications/PerfTests.java", strings.Join(prepare("warm-up", perfLoad{5000, 100, 0, "none"}), "\n"))
 	for i, l := range perfRuns() {
 		java = append(java, strings.Join(prepare(fmt.Sprint("kafka-", i), l), "\n"))

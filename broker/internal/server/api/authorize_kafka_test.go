@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/wire"
 )
@@ -42,9 +43,9 @@ func startKafkaWithACLs(t *testing.T) (users, admin string) {
 		t.Fatalf("Kafka's jars are missing; make test-clients installs them: %v", err)
 	}
 	ports := freeport.Find(t, 2)
-	users, admin = launch.Loopback(ports[0]), launch.Loopback(ports[1])
-	cmd, err := launch.Kafka{Jars: jars, Dir: t.TempDir(),
-		Listeners: []launch.Listener{{Name: "PLAINTEXT", Addr: admin}, {Name: "USERS", Addr: users, Protocol: "SASL_PLAINTEXT"}},
+	users, admin = child.Loopback(ports[0]), child.Loopback(ports[1])
+	cmd, err := child.Kafka{Jars: jars, Dir: t.TempDir(),
+		Listeners: []child.Listener{{Name: "PLAINTEXT", Addr: admin}, {Name: "USERS", Addr: users, Protocol: "SASL_PLAINTEXT"}},
 		Settings: []string{
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 			"sasl.enabled.mechanisms=PLAIN",

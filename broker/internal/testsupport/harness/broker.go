@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -68,7 +69,7 @@ func TryStart(ctx context.Context, t *testing.T, o broker.Options, dir string, s
 		o.FS = DiskOf(dir)
 	}
 	// The port stays reserved after the broker stops, so that its clients never reach the broker of a parallel test.
-	listener := "listeners=PLAINTEXT://" + launch.Loopback(freeport.Find(t, 1)[0])
+	listener := "listeners=PLAINTEXT://" + child.Loopback(freeport.Find(t, 1)[0])
 	c, err := config.Load(config.Sources{DataDir: dir, Set: slices.Concat([]string{listener}, SmallDisk, set)})
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/override"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,7 +24,7 @@ import (
 // Cluster is a cluster of three brokers in this process.
 type Cluster struct {
 	T        *testing.T
-	Members  launch.Cluster // those that bootstrap it
+	Members  child.Cluster // those that bootstrap it
 	Brokers  []*Broker
 	Dirs     []string
 	set      []string   // the test's settings for all brokers
@@ -73,7 +74,7 @@ func StartClusterAtAnySpeed(t *testing.T, set ...string) *Cluster {
 
 func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{T: t, Members: launch.NewCluster(freeport.Find(t, 6)), set: set}
+	c := &Cluster{T: t, Members: child.NewCluster(freeport.Find(t, 6)), set: set}
 	for _, m := range c.Members {
 		c.configure(m, newDir(t))
 	}
@@ -81,15 +82,15 @@ func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *Cl
 }
 
 // configure adds a broker in a rack of its own, and does not start it.
-func (c *Cluster) configure(m launch.Member, dir string, set ...string) {
+func (c *Cluster) configure(m child.Member, dir string, set ...string) {
 	c.Settings = append(c.Settings, slices.Concat(c.Members.Settings(m), []string{fmt.Sprint("broker.rack=rack-", m.ID)}, c.set, set))
 	c.Brokers, c.Dirs = append(c.Brokers, nil), append(c.Dirs, dir)
 	c.Disks, c.Failpoints = append(c.Disks, nil), append(c.Failpoints, nil)
 }
 
 // NewMember returns the addresses of a broker that joins later.
-func NewMember(t *testing.T, id int) launch.Member {
-	m := launch.NewCluster(freeport.Find(t, 2))[0]
+func NewMember(t *testing.T, id int) child.Member {
+	m := child.NewCluster(freeport.Find(t, 2))[0]
 	m.ID = id
 	return m
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -46,7 +47,7 @@ func SpawnBroker(t *testing.T, dir, listener string, set ...string) *Process {
 // BrokerCommand returns the command of a broker with a small data directory.
 func BrokerCommand(t *testing.T, dir string, set ...string) *exec.Cmd {
 	t.Helper()
-	return launch.Broker(testenv.Program(t, "streambus"), dir, slices.Concat(SmallDisk, set)...)
+	return child.Broker(testenv.Program(t, "streambus"), dir, slices.Concat(SmallDisk, set)...)
 }
 
 // WaitReady waits until the broker is ready, and sets Endpoint.

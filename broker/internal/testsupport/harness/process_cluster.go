@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,7 +18,7 @@ import (
 // ProcessCluster is a cluster of three broker processes, which can be killed.
 type ProcessCluster struct {
 	T        *testing.T
-	members  launch.Cluster
+	members  child.Cluster
 	Dirs     []string
 	Settings []string
 	env      []string
@@ -47,7 +47,7 @@ func SpawnClusterWith(t *testing.T, env []string, set ...string) *ProcessCluster
 
 // NewProcessCluster configures a cluster, and starts nothing.
 func NewProcessCluster(t *testing.T, set ...string) *ProcessCluster {
-	return &ProcessCluster{T: t, members: launch.NewCluster(freeport.Find(t, 6)), Settings: set, Procs: make([]*Process, 3),
+	return &ProcessCluster{T: t, members: child.NewCluster(freeport.Find(t, 6)), Settings: set, Procs: make([]*Process, 3),
 		Dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}}
 }
 
@@ -56,7 +56,7 @@ func (c *ProcessCluster) Start(i int) { c.StartProgram(i, testenv.Program(c.T, "
 
 // StartProgram is Start with another build of streambus.
 func (c *ProcessCluster) StartProgram(i int, program string) {
-	cmd := launch.Broker(program, c.Dirs[i], slices.Concat(SmallDisk, c.members.Settings(c.members[i]), c.Settings)...)
+	cmd := child.Broker(program, c.Dirs[i], slices.Concat(SmallDisk, c.members.Settings(c.members[i]), c.Settings)...)
 	cmd.Env = append(os.Environ(), c.env...)
 	c.Procs[i] = SpawnCommand(c.T, cmd)
 }

@@ -1,4 +1,4 @@
-package launch
+package child
 
 import (
 	"cmp"
@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/streambus/streambus/internal/child"
 )
 
 // QuickJVM has the options of a JVM that starts quickly on few cores. Benchmarks need others.
@@ -45,7 +43,7 @@ type Kafka struct {
 // Command writes the node's configuration, formats its log directory unless an earlier run has, and returns its command.
 func (k Kafka) Command() (*exec.Cmd, error) {
 	if k.Voters == nil {
-		controller, err := child.FreeAddr("127.0.0.1")
+		controller, err := FreeAddr("127.0.0.1")
 		if err != nil {
 			return nil, err
 		}

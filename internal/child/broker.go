@@ -1,13 +1,10 @@
-package launch
+package child
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
-	"sync"
 )
 
 // Broker returns the command of a StreamBus broker. Of two key=value settings with the same key, the later one wins.
@@ -83,22 +80,4 @@ func (c Cluster) Settings(m Member) []string {
 	replicas := min(len(c), 3)
 	return append(m.Settings(c.Peers()...),
 		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(replicas-1, 1)))
-}
-
-// Together starts n brokers of this process concurrently, because a broker becomes ready only with a quorum. The first
-// failure cancels the other starts, which would wait for it.
-func Together(ctx context.Context, n int, start func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	errs := make([]error, n)
-	var wg sync.WaitGroup
-	for i := range n {
-		wg.Go(func() {
-			if errs[i] = start(ctx, i); errs[i] != nil {
-				cancel()
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
 }
