@@ -44,14 +44,14 @@ func startWithFault(b testing.TB, program, fault string, settings func(addr stri
 	b.Helper()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	check(b, err)
-	parent, child := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
-	b.Cleanup(func() { _, _ = parent.Close(), child.Close() })
+	parent, inherited := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
+	b.Cleanup(func() { _, _ = parent.Close(), inherited.Close() })
 	_, err = parent.WriteString(fault)
 	check(b, err)
 	return startDedicated(b, func(dir, addr string) (*exec.Cmd, error) {
 		cmd, err := harness.StreamBus(program, append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
 		if err == nil {
-			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
+			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{inherited}
 		}
 		return cmd, err
 	}), parent

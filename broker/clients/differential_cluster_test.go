@@ -86,7 +86,7 @@ var apacheKafka = product{
 		cmd, err := child.Kafka{Jars: requireJars(c.t, "kafka-4"), Dir: n.dir, Voters: c.controllers, Index: n.ID - 1,
 			Listeners: []child.Listener{{Name: "BROKERS", Addr: n.Peer}, {Name: "PLAINTEXT", Addr: n.Client, Advertised: n.advertised}},
 			Settings:  slices.Concat(kafkaTimeouts, c.settings),
-		}.Command()
+		}.Command(c.t.Context())
 		harness.Must(c.t, err)
 		return cmd
 	},

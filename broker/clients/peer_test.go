@@ -89,7 +89,7 @@ func (p *peer) startKafka(t *testing.T) {
 		Settings: append([]string{
 			"offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=100",
 		}, p.settings...),
-	}.Command()
+	}.Command(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

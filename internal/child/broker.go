@@ -7,13 +7,21 @@ import (
 	"strings"
 )
 
-// Broker returns the command of a StreamBus broker. Of two key=value settings with the same key, the later one wins.
+// PeerListener is the name of the inter-broker listener.
+const PeerListener = "BROKERS"
+
+// Broker returns the command of a StreamBus broker.
 func Broker(program, dataDir string, settings ...string) *exec.Cmd {
+	return exec.Command(program, BrokerArgs(dataDir, settings...)...)
+}
+
+// BrokerArgs returns the arguments of a broker. Of two key=value settings with the same key, the later one wins.
+func BrokerArgs(dataDir string, settings ...string) []string {
 	args := []string{"broker", "--data-dir", dataDir}
 	for _, s := range settings {
 		args = append(args, "--set", s)
 	}
-	return exec.Command(program, args...)
+	return args
 }
 
 // Loopback returns the address of a port on 127.0.0.1.
@@ -22,28 +30,44 @@ func Loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 // Member is a broker of a cluster.
 type Member struct {
 	ID           int
-	Client, Peer string // the addresses of its client listener and its inter-broker listener, BROKERS
+	Client, Peer string // the addresses of its client listener and its inter-broker listener
 	Protocol     string // the name and security protocol of the client listener; PLAINTEXT if empty
 }
 
 // Listeners returns the value of the member's listeners setting.
 func (m Member) Listeners() string {
-	return fmt.Sprintf("%s://%s,BROKERS://%s", m.protocol(), m.Client, m.Peer)
+	return fmt.Sprintf("%s://%s,%s://%s", m.protocol(), m.Client, PeerListener, m.Peer)
 }
 
 func (m Member) protocol() string { return cmp.Or(m.Protocol, "PLAINTEXT") }
 
-// Settings returns the member's settings. It joins through the inter-broker listeners in bootstrap, and without any it
-// bootstraps a cluster alone.
+// Settings returns the member's listeners and the settings of Join.
 func (m Member) Settings(bootstrap ...string) []string {
-	set := []string{
-		"listeners=" + m.Listeners(), fmt.Sprint("node.id=", m.ID), "inter.broker.listener.name=BROKERS",
-		fmt.Sprintf("listener.security.protocol.map=%[1]s:%[1]s,BROKERS:PLAINTEXT", m.protocol()),
-	}
+	return append(Join(m.ID, bootstrap...), "listeners="+m.Listeners(),
+		fmt.Sprintf("listener.security.protocol.map=%[1]s:%[1]s,%s:PLAINTEXT", m.protocol(), PeerListener))
+}
+
+// Join returns the settings with which a broker joins a cluster through the inter-broker listeners in bootstrap.
+// Without any, it bootstraps a cluster alone.
+func Join(id int, bootstrap ...string) []string {
+	set := []string{fmt.Sprint("node.id=", id), "inter.broker.listener.name=" + PeerListener}
 	if len(bootstrap) > 0 {
 		set = append(set, "controller.quorum.bootstrap.servers="+strings.Join(bootstrap, ","))
 	}
 	return set
+}
+
+// Replicas returns the replication factor and the min ISR for a local cluster of n brokers. Topics get up to three
+// replicas, and stay writable when one is down.
+func Replicas(n int) (factor, minISR int) {
+	factor = min(n, 3)
+	return factor, max(factor-1, 1)
+}
+
+// Replication returns Replicas as the defaults of new topics.
+func Replication(n int) []string {
+	factor, minISR := Replicas(n)
+	return []string{fmt.Sprint("default.replication.factor=", factor), fmt.Sprint("min.insync.replicas=", minISR)}
 }
 
 // Cluster is the members that bootstrap a cluster together.
@@ -74,10 +98,7 @@ func (c Cluster) Peers() (all []string) {
 	return all
 }
 
-// Settings returns the settings of a member, which may be a later one. Topics get up to three replicas, and stay
-// writable when one is down.
+// Settings returns the settings of a member, which may be a later one.
 func (c Cluster) Settings(m Member) []string {
-	replicas := min(len(c), 3)
-	return append(m.Settings(c.Peers()...),
-		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(replicas-1, 1)))
+	return append(m.Settings(c.Peers()...), Replication(len(c))...)
 }

@@ -2,6 +2,7 @@ package child
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,6 +31,8 @@ type Listener struct {
 // Kafka is an Apache Kafka node that is broker and controller.
 type Kafka struct {
 	Jars      string     // the directory of its jars
+	Java      string     // the path of java; the one in PATH if empty
+	Hosts     string     // the JVM's hosts file; it uses the system's resolver if empty
 	JVM       string     // JVM options; QuickJVM if empty
 	Dir       string     // exists, and receives server.properties and the log directory, data
 	Listeners []Listener // the first is also the inter-broker listener
@@ -41,7 +44,7 @@ type Kafka struct {
 }
 
 // Command writes the node's configuration, formats its log directory unless an earlier run has, and returns its command.
-func (k Kafka) Command() (*exec.Cmd, error) {
+func (k Kafka) Command(ctx context.Context) (*exec.Cmd, error) {
 	if k.Voters == nil {
 		controller, err := FreeAddr("127.0.0.1")
 		if err != nil {
@@ -53,11 +56,16 @@ func (k Kafka) Command() (*exec.Cmd, error) {
 	if err := os.WriteFile(config, []byte(k.properties()), 0o600); err != nil {
 		return nil, err
 	}
+	java := cmp.Or(k.Java, "java")
+	var hosts []string
+	if k.Hosts != "" {
+		hosts = []string{"-Djdk.net.hosts.file=" + k.Hosts}
+	}
 	format := Java(k.Jars, QuickJVM, "kafka.tools.StorageTool", "format", "--ignore-formatted", "-t", "U3RyZWFtQnVzQ2xpZW50cw", "-c", config)
-	if out, err := exec.Command("java", format...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, java, slices.Concat(hosts, format)...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("format Kafka's log directory: %w: %s", err, out)
 	}
-	return exec.Command("java", Java(k.Jars, cmp.Or(k.JVM, QuickJVM), "kafka.Kafka", config)...), nil
+	return exec.Command(java, slices.Concat(hosts, Java(k.Jars, cmp.Or(k.JVM, QuickJVM), "kafka.Kafka", config))...), nil
 }
 
 func (k Kafka) properties() string {

@@ -3,12 +3,12 @@ package launch
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -24,39 +24,25 @@ const timeout = 3 * time.Minute
 
 // Process is a running program.
 type Process struct {
+	*child.Process
 	Log *Log // its standard error, and its standard output unless the command redirects that
 
-	cmd    *exec.Cmd
 	ready  *readiness
-	exited chan struct{}
 	killed atomic.Bool
 }
 
-// Start starts a command and does not wait until it is ready. On Linux the process is killed when its parent dies,
-// unless the command has process attributes of its own.
+// Start starts a command and does not wait until it is ready.
 func Start(cmd *exec.Cmd) (*Process, error) {
-	p := &Process{Log: &Log{}, cmd: cmd, exited: make(chan struct{})}
-	p.ready = &readiness{log: p.Log, done: make(chan struct{})}
-	if cmd.Stderr = p.ready; cmd.Stdout == nil {
-		cmd.Stdout = p.ready
+	ready := &readiness{log: &Log{}, done: make(chan struct{})}
+	cmd.Stderr = ready
+	if cmd.Stdout == nil {
+		cmd.Stdout = ready
 	}
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = child.Attr()
-	}
-	started := make(chan error)
-	go func() {
-		runtime.LockOSThread() // the kernel kills the process when the thread that started it exits
-		defer runtime.UnlockOSThread()
-		err := cmd.Start()
-		if started <- err; err == nil {
-			_ = cmd.Wait() // cmd.ProcessState has the result
-			close(p.exited)
-		}
-	}()
-	if err := <-started; err != nil {
+	p, err := child.Start(cmd)
+	if err != nil {
 		return nil, err
 	}
-	return p, nil
+	return &Process{Process: p, Log: ready.log, ready: ready}, nil
 }
 
 // Run is Start for a test. When the test ends, it kills the process and checks its log for internal errors. A failed
@@ -78,37 +64,18 @@ func Run(t testing.TB, cmd *exec.Cmd) *Process {
 	return p
 }
 
-// Pid returns the process ID.
-func (p *Process) Pid() int { return p.cmd.Process.Pid }
-
-// Running reports whether the process has not exited.
-func (p *Process) Running() bool {
-	select {
-	case <-p.exited:
-		return false
-	default:
-		return true
-	}
-}
-
-// Signal sends a signal, unless the process has exited.
-func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
-
 // Kill sends SIGKILL and waits for the exit.
 func (p *Process) Kill() {
 	p.killed.Store(true)
-	p.Signal(syscall.SIGKILL)
-	<-p.exited
+	p.Process.Kill()
 }
 
 // Wait returns the exit code, which is -1 after a fatal signal. It fails only if the process does not exit.
 func (p *Process) Wait() (code int, err error) {
-	select {
-	case <-p.exited:
-		return p.cmd.ProcessState.ExitCode(), nil
-	case <-time.After(timeout):
+	if !p.ExitsWithin(timeout) {
 		return -1, fmt.Errorf("the process has not exited after %v: %s", timeout, p.Log.Tail(tailBytes))
 	}
+	return p.State().ExitCode(), nil
 }
 
 // Shutdown sends SIGTERM and requires exit code 0.
@@ -122,7 +89,7 @@ func (p *Process) Shutdown() error {
 }
 
 func (p *Process) exitError() error {
-	return fmt.Errorf("the process exited (%v): %s", p.cmd.ProcessState, p.Log.Tail(tailBytes))
+	return fmt.Errorf("the process exited (%v): %s", p.State(), p.Log.Tail(tailBytes))
 }
 
 // AwaitReady returns as soon as StreamBus logs that it is ready. Unlike Await, it is exact enough to time a start.
@@ -132,7 +99,7 @@ func (p *Process) AwaitReady(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("the broker is not ready: %w: %s", ctx.Err(), p.Log.Tail(tailBytes))
-	case <-p.exited:
+	case <-p.Exited():
 		return p.exitError()
 	case <-time.After(timeout):
 		return fmt.Errorf("the broker is not ready after %v: %s", timeout, p.Log.Tail(tailBytes))
@@ -145,22 +112,15 @@ func (p *Process) Listeners() string { return p.ready.listeners }
 
 // Await calls try until it succeeds or the process exits.
 func (p *Process) Await(ctx context.Context, try func() error) error {
-	limit := time.After(timeout)
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w: %s", ctx.Err(), err, p.Log.Tail(tailBytes))
-		case <-p.exited:
-			return p.exitError()
-		case <-limit:
-			return fmt.Errorf("still failing after %v: %w: %s", timeout, err, p.Log.Tail(tailBytes))
-		}
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("still failing after %v", timeout))
+	defer cancel()
+	switch err := p.Process.Await(ctx, try); {
+	case errors.Is(err, child.ErrExited):
+		return p.exitError()
+	case err != nil:
+		return fmt.Errorf("%w: %s", err, p.Log.Tail(tailBytes))
 	}
+	return nil
 }
 
 // AwaitListener waits until a TCP address accepts connections.

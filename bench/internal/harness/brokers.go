@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -39,7 +40,7 @@ func Kafka(jars string, settings ...string) Command {
 	return func(dir, addr string) (*exec.Cmd, error) {
 		return child.Kafka{Jars: jars, JVM: KafkaHeap + " " + KafkaJVM, Dir: dir,
 			Listeners: []child.Listener{{Name: "PLAINTEXT", Addr: addr}},
-			Settings:  append(strings.Fields(KafkaNoDelays), settings...)}.Command()
+			Settings:  append(strings.Fields(KafkaNoDelays), settings...)}.Command(context.Background())
 	}
 }
 

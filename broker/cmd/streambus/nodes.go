@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -41,19 +40,26 @@ type node struct {
 	env   []string
 	addrs nodeAddrs
 
-	cmd      *exec.Cmd // nil while the node is not running
-	err      error     // exit status of the last process
-	wasReady bool      // the node has been ready at least once
+	process  *child.Process // nil while the node is not running
+	wasReady bool           // the node has been ready at least once
+}
+
+// reap marks a node whose process has exited as stopped, and returns the exit status.
+func (n *node) reap() error {
+	err := n.process.Err()
+	n.process = nil
+	return err
 }
 
 // startupError reports a node that exited before it was ready. This process exits with the same code.
 type startupError struct {
-	node *node
+	id   int
+	err  error
 	code int
 }
 
 func (e startupError) Error() string {
-	return fmt.Sprintf("node %d failed to start (%v); see its log lines above", e.node.id, e.node.err)
+	return fmt.Sprintf("node %d failed to start (%v); see its log lines above", e.id, e.err)
 }
 
 // runNodes runs a local cluster of count brokers until ctx is done.
@@ -76,11 +82,8 @@ func runNodes(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
 	return l.run(ctx)
 }
 
-// run starts the nodes and restarts any that exits, until ctx is done. It locks its OS thread, because Pdeathsig fires
-// when the thread that started a child exits (golang/go#27505).
+// run starts the nodes and restarts any that exits, until ctx is done.
 func (l *supervisor) run(ctx context.Context) (err error) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	defer func() { err = errors.Join(err, l.stop()) }()
 	for _, n := range l.nodes {
 		if err := l.start(n); err != nil {
@@ -108,11 +111,11 @@ func (l *supervisor) run(ctx context.Context) (err error) {
 				l.logReady()
 			}
 		case n := <-l.exited:
-			n.cmd = nil
+			err := n.reap()
 			if !n.wasReady {
-				return startupError{n, exitOf(n.err)}
+				return startupError{n.id, err, exitOf(err)}
 			}
-			l.log.Warn("broker exited; restarting it while the others keep running", "node", n.id, "err", n.err, "in", restartDelay)
+			l.log.Warn("broker exited; restarting it while the others keep running", "node", n.id, "err", err, "in", restartDelay)
 			time.AfterFunc(restartDelay, func() { back <- n })
 		case n := <-back:
 			if err := l.start(n); err != nil {
@@ -133,7 +136,7 @@ func (l *supervisor) logReady() {
 	l.announce(strings.Join(all, ","))
 }
 
-// start runs a node in its own process group, so that Ctrl-C reaches only the supervisor, which forwards it.
+// start runs a node, which reports its readiness as it would to systemd.
 func (l *supervisor) start(n *node) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -147,11 +150,11 @@ func (l *supervisor) start(n *node) error {
 	cmd := exec.Command(self, n.args...)
 	lines := &prefixWriter{to: l.stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
 	cmd.Env, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+socket), lines
-	cmd.SysProcAttr = child.Attr()
-	if err := cmd.Start(); err != nil {
+	process, err := child.Start(cmd)
+	if err != nil {
 		return errors.Join(fmt.Errorf("start node %d: %w", n.id, err), notify.Close())
 	}
-	n.cmd = cmd
+	n.process = process
 	go func() { // exits when the goroutine below closes the socket
 		b := make([]byte, 4096)
 		for {
@@ -165,7 +168,7 @@ func (l *supervisor) start(n *node) error {
 		}
 	}()
 	go func() { // exits with the process; stop waits for it
-		n.err = cmd.Wait()
+		<-process.Exited()
 		_, _ = notify.Close(), os.Remove(socket) // an abstract socket has no file
 		lines.flush()
 		l.exited <- n
@@ -175,8 +178,8 @@ func (l *supervisor) start(n *node) error {
 
 func (l *supervisor) signal(sig syscall.Signal) {
 	for _, n := range l.nodes {
-		if n.cmd != nil {
-			_ = n.cmd.Process.Signal(sig) // the process may have exited
+		if n.process != nil {
+			n.process.Signal(sig)
 		}
 	}
 }
@@ -184,12 +187,11 @@ func (l *supervisor) signal(sig syscall.Signal) {
 // stop shuts the nodes down concurrently and returns their errors.
 func (l *supervisor) stop() (err error) {
 	l.signal(syscall.SIGTERM)
-	for slices.ContainsFunc(l.nodes, func(n *node) bool { return n.cmd != nil }) {
+	for slices.ContainsFunc(l.nodes, func(n *node) bool { return n.process != nil }) {
 		select {
 		case n := <-l.exited:
-			n.cmd = nil
-			if n.err != nil && n.wasReady {
-				err = errors.Join(err, fmt.Errorf("node %d: %w", n.id, n.err))
+			if failure := n.reap(); failure != nil && n.wasReady {
+				err = errors.Join(err, fmt.Errorf("node %d: %w", n.id, failure))
 			}
 		case <-l.ready: // became ready during the shutdown
 		}

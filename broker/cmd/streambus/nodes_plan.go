@@ -19,9 +19,8 @@ import (
 )
 
 const (
-	maxNodes  = 9         // on one host
-	portsStep = 100       // distance between the nodes' ports: 9092, 9192, 9292
-	peersName = "BROKERS" // name of the inter-broker listener
+	maxNodes  = 9   // on one host
+	portsStep = 100 // distance between the nodes' ports: 9092, 9192, 9292
 )
 
 // planNodes computes each node's command line. The user's settings apply to all nodes, and flags are passed through.
@@ -56,24 +55,19 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 	if at, _, on := base.Bucket(); on && base.Value("remote.storage.url").Raw == "" { // the brokers must share the directory
 		s = &settings{dev: s.dev, file: s.file, dataDir: s.dataDir, set: append(slices.Clip(s.set), "remote.storage.url="+at.Dir)}
 	}
-	protocols := base.Value("listener.security.protocol.map").Raw + "," + peersName + ":PLAINTEXT"
+	protocols := base.Value("listener.security.protocol.map").Raw + "," + child.PeerListener + ":PLAINTEXT"
 	nodes := make([]*node, count)
 	for i, p := range addrs {
-		own := settings{dev: s.dev, file: s.file, dataDir: filepath.Join(dir, strconv.Itoa(i+1)), set: append(slices.Clip(s.set),
-			fmt.Sprint("node.id=", i+1), "listeners="+p.listeners, "http.listeners="+p.http, "web.listeners="+p.web,
-			"listener.security.protocol.map="+protocols,
-			"inter.broker.listener.name="+peersName, "controller.quorum.bootstrap.servers="+strings.Join(servers, ","))}
+		own := settings{dev: s.dev, file: s.file, dataDir: filepath.Join(dir, strconv.Itoa(i+1)), set: slices.Concat(
+			s.set, child.Join(i+1, servers...), []string{"listeners=" + p.listeners, "http.listeners=" + p.http,
+				"web.listeners=" + p.web, "listener.security.protocol.map=" + protocols})}
 		c, err := own.load()
 		if err != nil {
 			return nil, err
 		}
-		replicas := min(3, count)
-		for _, d := range []struct {
-			key   string
-			value int
-		}{{"default.replication.factor", replicas}, {"min.insync.replicas", max(1, replicas-1)}} {
-			if c.Value(d.key).Source == config.Default {
-				own.set = append(own.set, fmt.Sprint(d.key, "=", d.value))
+		for _, setting := range child.Replication(count) {
+			if key, _, _ := strings.Cut(setting, "="); c.Value(key).Source == config.Default {
+				own.set = append(own.set, setting)
 			}
 		}
 		nodes[i] = &node{id: i + 1, args: append(own.args(), flags...), env: environment(count), addrs: p}
@@ -83,15 +77,12 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 
 // args returns the command line of a broker with these settings.
 func (s *settings) args() []string {
-	out := []string{"broker", "--data-dir", s.dataDir}
+	out := child.BrokerArgs(s.dataDir, s.set...)
 	if s.dev {
 		out = append(out, "--dev")
 	}
 	if s.file != "" {
 		out = append(out, "--config", s.file)
-	}
-	for _, kv := range s.set {
-		out = append(out, "--set", kv)
 	}
 	return out
 }
@@ -152,7 +143,7 @@ func addrsOf(c *config.Config, i int) (p nodeAddrs, err error) {
 	if p.peers, err = portOf(config.Endpoint{Host: "127.0.0.1", Port: peerPort}, i); err != nil {
 		return p, err
 	}
-	p.listeners = strings.Join(append(all, peersName+"://"+p.peers), ",")
+	p.listeners = strings.Join(append(all, child.PeerListener+"://"+p.peers), ",")
 	if e, serves, _ := c.HTTP(); serves {
 		at, err := portOf(e, i)
 		if err != nil {

@@ -60,7 +60,7 @@ func TestDrillOnKafka(t *testing.T) {
 				"listener.name.clients.plain.sasl.jaas.config=" + login + ` user_alice="secret";`,
 			},
 		}
-		cmd, err := node.Command()
+		cmd, err := node.Command(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

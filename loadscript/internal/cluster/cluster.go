@@ -39,7 +39,7 @@ type Options struct {
 	Nodes     int           // default 1
 	Binary    string        // StreamBus: path of streambus; empty = search for it
 	KafkaHome string        // Kafka: directory with the jars, directly or in libs/
-	JVM       []string      // Kafka: java flags; default: a small heap and the C1 compiler
+	JVM       string        // Kafka: java flags; default: a small heap and the C1 compiler
 	Config    []string      // "key=value" settings that override the generated ones on every broker
 	Links     bool          // route inter-broker traffic through proxies; see Peers
 	Log       string        // log file of node 1; others get a suffix: "broker-2.log"
@@ -116,7 +116,7 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	c.dir = dir
-	if c.ports, err = freePorts(3 * opts.Nodes); err == nil {
+	if c.ports, err = freePorts(portsPerNode * opts.Nodes); err == nil {
 		c.nodes, c.peers, err = prepare(ctx, &c.opts, dir.Path, c.ports.numbers)
 	}
 	if err == nil {
@@ -171,7 +171,10 @@ func (c *Cluster) onCrash(p *process) {
 	}
 }
 
-// reservation holds a cluster's ports, three per node.
+// portsPerNode counts the ports for clients, for peers, and for StreamBus's metrics or Kafka's quorum.
+const portsPerNode = 3
+
+// reservation holds a cluster's ports.
 type reservation struct {
 	numbers []int
 	held    []net.PacketConn // UDP sockets that mark the ports as taken, even while a broker is down
@@ -211,7 +214,7 @@ func (r reservation) close() {
 func (c *Cluster) Nodes() []Node {
 	var list []Node
 	for _, n := range c.nodes {
-		list = append(list, Node{n.id, n.addr, n.process().cmd.Process.Pid, n.http})
+		list = append(list, Node{n.id, n.addr, n.process().Pid(), n.http})
 	}
 	return list
 }
@@ -262,7 +265,7 @@ func (c *Cluster) Stop() (forced bool) {
 		var mu sync.Mutex
 		for _, n := range c.nodes {
 			p := n.process()
-			if p == nil || p.gone() {
+			if p == nil || !p.Running() {
 				continue
 			}
 			wg.Go(func() {

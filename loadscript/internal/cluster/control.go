@@ -11,7 +11,7 @@ import (
 // Down reports whether the broker at addr has exited.
 func (c *Cluster) Down(addr string) bool {
 	n, err := c.nodes.at(addr)
-	return err == nil && n.process().gone()
+	return err == nil && !n.process().Running()
 }
 
 // Kill sends SIGKILL to the broker at addr and waits for it to exit.
@@ -45,7 +45,7 @@ func (c *Cluster) Launch(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	if p := n.process(); !p.gone() {
+	if p := n.process(); p.Running() {
 		return fmt.Errorf("cluster: %s on %s is already running", n.name, addr)
 	}
 	for {
@@ -94,7 +94,7 @@ func (c *Cluster) Resume(ctx context.Context, addr string) error {
 		return err
 	}
 	p := n.process()
-	if err = p.freeze(ctx, false); p.gone() {
+	if err = p.freeze(ctx, false); !p.Running() {
 		return nil
 	}
 	return err

@@ -24,7 +24,7 @@ func (c *Cluster) Corrupt(addr string, metadata bool) (logs int, err error) {
 	}
 	n.dataMu.Lock()
 	defer n.dataMu.Unlock()
-	if !n.process().gone() {
+	if n.process().Running() {
 		return 0, fmt.Errorf("cluster: %s on %s is running", n.name, addr)
 	}
 	dirs, err := os.ReadDir(n.data)

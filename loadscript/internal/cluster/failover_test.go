@@ -130,8 +130,7 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	o := Options{Kind: kind, Nodes: 3, Links: needs == links, Failpoints: needs == failpoints,
 		Log: filepath.Join(b.TempDir(), kind+".log"), Config: []string{"auto.leader.rebalance.enable=false"}}
 	if kind == Kafka {
-		o.KafkaHome, o.JVM = os.Getenv("KAFKA_HOME"), []string{"-Xmx1G", "-Xms1G", "-XX:+UseG1GC",
-			"-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"}
+		o.KafkaHome, o.JVM = os.Getenv("KAFKA_HOME"), "-Xmx1G -Xms1G -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35"
 		o.Config = append(o.Config, "min.insync.replicas=2")
 	} else {
 		o.Binary = testenv.Program(b, "streambus")
@@ -309,7 +308,7 @@ func (f *failover) state() (controller int32, all []kmsg.MetadataResponseTopicPa
 // awaitFullISR restarts stopped brokers and waits until every partition has a full ISR.
 func (f *failover) awaitFullISR() (err error) {
 	for _, n := range f.c.nodes {
-		if n.process().gone() {
+		if !n.process().Running() {
 			if err := f.c.Launch(f.ctx, n.addr); err != nil {
 				return err
 			}

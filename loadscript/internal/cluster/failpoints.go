@@ -174,7 +174,7 @@ func (c *Cluster) inject(ctx context.Context, addr string, f injection,
 	return func(ctx context.Context) (int64, error) {
 		now, after, err := n.updateFaults(ctx, func() { delete(n.faults, &f) })
 		switch {
-		case now.gone():
+		case !now.Running():
 			return -1, nil // the fault is gone at the next start
 		case err != nil:
 			return -1, fmt.Errorf("cluster: failpoints of %s on %s: %w", n.name, addr, err)
@@ -191,13 +191,13 @@ func (n *node) updateFaults(ctx context.Context, change func()) (p *process, s h
 	defer n.faultMu.Unlock()
 	change()
 	p = n.process() // faultMu blocks restarts
-	if p.gone() {
+	if !p.Running() {
 		return p, s, errors.New("the broker has exited")
 	}
 	s, err = p.failpoints.set(ctx, n.fault())
 	if err != nil && !errors.Is(err, errNoResponse) { // a broken connection means that the broker is exiting
 		select {
-		case <-p.ended:
+		case <-p.Exited():
 		case <-time.After(stateLimit):
 		}
 	}

@@ -48,8 +48,7 @@ func (n *node) process() *process {
 
 // await waits until the node responds and lists at least this many brokers.
 func (n *node) await(ctx context.Context, brokers int) error {
-	if err := n.process().await(ctx, n.name+" on "+n.addr,
-		func(ctx context.Context) error { return ping(ctx, n.addr, brokers) }); err != nil {
+	if err := n.process().awaitReady(ctx, n.name+" on "+n.addr, func() error { return ping(ctx, n.addr, brokers) }); err != nil {
 		return err
 	}
 	return n.awaitFailpoints(ctx)
@@ -116,7 +115,7 @@ func (ns nodes) running(addr string) (*node, *process, error) {
 		return nil, nil, err
 	}
 	p := n.process()
-	if p.gone() {
+	if !p.Running() {
 		return nil, nil, fmt.Errorf("cluster: %s on %s is already down", n.name, addr)
 	}
 	return n, p, nil

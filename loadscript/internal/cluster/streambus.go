@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
@@ -35,9 +36,6 @@ func Find(requested string) (string, error) {
 		"set --streambus PATH, or use a running cluster with --brokers HOST:PORT", ErrNoBinary)
 }
 
-// streamBusNode holds a node's loopback ports.
-type streamBusNode struct{ client, peer, web int }
-
 // streamBusNodes creates a standalone broker or a cluster. inter.broker.address.overrides routes each node's peer
 // traffic through the links:
 //
@@ -48,58 +46,45 @@ func streamBusNodes(_ context.Context, o *Options, root string, free []int) (lis
 		return nil, nil, err
 	}
 	o.Binary = binary
-	var ports []streamBusNode
-	for p := range slices.Chunk(free, 3) {
-		ports = append(ports, streamBusNode{p[0], p[1], p[2]})
+	var members child.Cluster
+	for p := range slices.Chunk(free, portsPerNode) {
+		members = append(members, child.Member{ID: len(members) + 1, Client: child.Loopback(p[0]), Peer: child.Loopback(p[1])})
 	}
-	if links, err = openLinks(o, func(to int) []int { return []int{ports[to-1].peer} }); err != nil {
+	peerPort := func(id int) int { return free[(id-1)*portsPerNode+1] }
+	links, err = openLinks(o, func(to int) []int { return []int{peerPort(to)} })
+	if err != nil {
 		return nil, links, err
 	}
-	for i, p := range ports {
-		id := i + 1
+	for i, m := range members {
 		n := &node{
-			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", p.client), http: fmt.Sprintf("127.0.0.1:%d", p.web),
-			log: logFile(o.Log, id), name: binary, data: filepath.Join(root, fmt.Sprint("data", id)),
+			id: int32(m.ID), addr: m.Client, http: child.Loopback(free[i*portsPerNode+2]),
+			log: logFile(o.Log, m.ID), name: binary, data: filepath.Join(root, fmt.Sprint("data", m.ID)),
 			faults: map[*injection]bool{},
 		}
-		args := []string{"broker", "--data-dir", n.data}
-		for _, s := range slices.Concat([]string{"http.listeners=http://" + n.http,
-			"group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"},
-			streamBusConfig(id, ports, links != nil), o.Config) {
-			args = append(args, "--set", s)
+		settings := []string{"http.listeners=http://" + n.http, "group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"}
+		if len(members) == 1 {
+			settings = append(settings, "listeners=PLAINTEXT://"+m.Client)
+		} else {
+			settings = append(settings, members.Settings(m)...)
 		}
-		n.command = func() *exec.Cmd { return brokerCommand(binary, args) }
+		if links != nil {
+			var overrides []string
+			for _, to := range members {
+				if to != m {
+					overrides = append(overrides, fmt.Sprintf("%s=%s:%d", to.Peer, linkAddr(m.ID, to.ID), peerPort(to.ID)))
+				}
+			}
+			settings = append(settings, "inter.broker.address.overrides="+strings.Join(overrides, ","))
+		}
+		n.command = func() *exec.Cmd { return brokerCommand(binary, n.data, slices.Concat(settings, o.Config)) }
 		list = append(list, n)
 	}
 	return list, links, nil
 }
 
-// streamBusConfig returns a node's listener and cluster settings. If linked, it reaches its peers through the links.
-func streamBusConfig(id int, ports []streamBusNode, linked bool) []string {
-	clients := fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[id-1].client)
-	if len(ports) == 1 {
-		return []string{clients}
-	}
-	var servers, overrides []string
-	for i, p := range ports {
-		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", p.peer))
-		if linked && i+1 != id {
-			overrides = append(overrides, fmt.Sprintf("127.0.0.1:%d=%s:%[1]d", p.peer, linkAddr(id, i+1)))
-		}
-	}
-	replicas := min(3, len(ports))
-	return []string{
-		fmt.Sprint("node.id=", id), clients + ",BROKERS://" + servers[id-1],
-		"listener.security.protocol.map=BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
-		"inter.broker.address.overrides=" + strings.Join(overrides, ","),
-		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(1, replicas-1)),
-	}
-}
-
 // brokerCommand returns the command of a broker. It withholds KAFKA_ variables, which describe some other broker.
-func brokerCommand(binary string, args []string) *exec.Cmd {
-	cmd := exec.Command(binary, args...)
+func brokerCommand(binary, dataDir string, settings []string) *exec.Cmd {
+	cmd := child.Broker(binary, dataDir, settings...)
 	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "KAFKA_") })
 	return cmd
 }

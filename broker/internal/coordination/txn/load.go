@@ -41,20 +41,6 @@ func (c *Coordinator) load() error {
 	return nil
 }
 
-// Replay returns the state stored in one partition: the latest record of a key wins, and a tombstone removes it. It
-// fails if replay fails or a record is malformed.
-func Replay(replay func(func(batch.Batch) error) error) (map[string]Meta, error) {
-	last := map[string]Meta{}
-	err := eachRecord(replay, func(id string, m *Meta, _ batch.Record) {
-		if m == nil {
-			delete(last, id)
-		} else {
-			last[id] = *m
-		}
-	})
-	return last, err
-}
-
 // recordVisitor receives a decoded record. m is nil for a tombstone.
 type recordVisitor func(id string, m *Meta, r batch.Record)
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/child"
@@ -52,7 +53,7 @@ func startKafkaWithACLs(t *testing.T) (users, admin string) {
 			"listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
 				`user_outsider="pw" user_member="pw";`,
 		},
-	}.Command()
+	}.Command(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -125,9 +125,6 @@ func NewBuilder(base batch.Offset) *Builder {
 	return &Builder{object: Object{Base: base, End: base, MaxTimestamp: math.MinInt64}, md5: md5.New()}
 }
 
-// Size returns the number of bytes added so far.
-func (w *Builder) Size() int64 { return w.object.Size }
-
 // End returns the offset after the last batch.
 func (w *Builder) End() batch.Offset { return w.object.End }
 
