@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 const (
@@ -48,7 +49,7 @@ func parseLimits(text string) (l limits, err error) {
 func parseSize(text string) (int64, error) {
 	size, err := checks.ParseBytes(text)
 	if err != nil || size < minSize {
-		return 0, fmt.Errorf("-size %s: want at least %s, such as 8GiB", text, checks.Bytes(minSize))
+		return 0, fmt.Errorf("-size %s: want at least %s, such as 8GiB", text, humanize.Bytes(minSize))
 	}
 	return size &^ (1<<20 - 1), nil
 }

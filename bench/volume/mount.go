@@ -14,8 +14,9 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
-	"github.com/streambus/streambus/internal/checks"
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // mkfsOptions leave no initialization to the background, where it would use the volume during a measurement.
@@ -78,7 +79,7 @@ func (m *mounted) mount(q request) error {
 func (m *mounted) serve(image string, q request) error {
 	if fs, err := procfs.NewDefaultFS(); err == nil {
 		if info, err := fs.Meminfo(); err == nil && info.MemAvailableBytes != nil && *info.MemAvailableBytes < uint64(q.size)+1<<30 {
-			return fmt.Errorf("a volume of %s does not fit the available memory: pass a smaller -size", checks.Bytes(q.size))
+			return fmt.Errorf("a volume of %s does not fit the available memory: pass a smaller -size", humanize.Bytes(q.size))
 		}
 	}
 	data, err := unix.Mmap(-1, 0, int(q.size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)

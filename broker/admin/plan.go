@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/placement"
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // DiskPlan is the effect of a reassignment on one broker's disk, in bytes. Total is 0 if the broker reports no usage.
@@ -231,7 +231,7 @@ func (p *plan) maxUsage() int { return cmp.Or(p.how.MaxDiskUsage, placement.Defa
 
 func (p *plan) errSpace(broker int32, lacks, incoming int64) error {
 	return fmt.Errorf("broker %d lacks %s to take %s of replicas and keep its disk at most %d%% full",
-		broker, text.Bytes(lacks), text.Bytes(incoming), p.maxUsage())
+		broker, humanize.Bytes(lacks), humanize.Bytes(incoming), p.maxUsage())
 }
 
 // report tells the operator what the moves do to the disks, and to the partitions' spread over racks.

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // checklist checks the operational preparations for a test: monitoring, a baseline and a rollback plan.
@@ -41,7 +43,7 @@ func monitoring(ctx context.Context, url string) Result {
 			"pass the broker's metrics URL with --metrics; in production, scrape it with Prometheus (deploy/prometheus.yml)"
 		return r
 	}
-	r.Current, r.Passed = Bytes(n), true
+	r.Current, r.Passed = humanize.Bytes(n), true
 	return r
 }
 

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
-	"github.com/streambus/streambus/internal/text"
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // The disk probe first flushes single pages, like group commits of one small record, and then large blocks.
@@ -34,13 +35,13 @@ const suspectFlush = 100 * time.Microsecond
 
 // diskSpace checks the free space in dir. free is -1 if it is unknown.
 func diskSpace(dir string, need int64) (space Result, free int64) {
-	space = Result{Condition: "free disk space", Required: ">= " + Bytes(need), Severity: Stop}
+	space = Result{Condition: "free disk space", Required: ">= " + humanize.Bytes(need), Severity: Stop}
 	free, err := freeSpace(dir)
 	if err != nil {
 		space.Current, space.Do = fmt.Sprintf("%s: %v", dir, err), "pass the test's data directory with --dir"
 		return space, -1
 	}
-	if space.Current, space.Passed = Bytes(free), free >= need; !space.Passed {
+	if space.Current, space.Passed = humanize.Bytes(free), free >= need; !space.Passed {
 		space.Do = "free some space or shorten the test: a full disk aborts it"
 	}
 	return space, free
@@ -57,7 +58,7 @@ func disk(ctx context.Context, dir string, needSpace, needWrite int64, limits bo
 		Required: fmt.Sprintf("median <= %v", maxFlushLatency), Severity: Warning}
 	write := Result{Condition: "disk write speed, flushed", Required: "any", Severity: Warning}
 	if needWrite > 0 {
-		write.Required, write.Severity = ">= "+Bytes(needWrite)+"/s", Stop
+		write.Required, write.Severity = ">= "+humanize.Bytes(needWrite)+"/s", Stop
 	}
 	p, err := probe(ctx, dir, free-reservedSpace, limits)
 	if err != nil {
@@ -74,7 +75,7 @@ func disk(ctx context.Context, dir string, needSpace, needWrite int64, limits bo
 	}
 	if p.bytes > 0 {
 		speed := float64(p.bytes) / p.took.Seconds()
-		write.Current, write.Passed = Bytes(int64(speed))+"/s", int64(speed) >= needWrite
+		write.Current, write.Passed = humanize.Bytes(int64(speed))+"/s", int64(speed) >= needWrite
 		if !write.Passed {
 			write.Do = "the disk is too slow for the test: lower the rate or use a faster disk"
 		}
@@ -221,14 +222,11 @@ func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 	return best
 }
 
-// units lists the suffixes of Bytes and ParseBytes, binary ones first, in descending size.
+// units lists the suffixes of ParseBytes, binary ones first, in descending size.
 var units = []struct {
 	name string
 	size int64
 }{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"TB", 1e12}, {"GB", 1e9}, {"MB", 1e6}, {"kB", 1e3}, {"B", 1}}
-
-// Bytes formats a size in binary units.
-func Bytes(n int64) string { return text.Bytes(n) }
 
 // ParseBytes parses a size or rate such as 10GiB, 50MB/s or 4096.
 func ParseBytes(text string) (int64, error) {

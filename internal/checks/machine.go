@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/internal/cpufreq"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // Thresholds. They limit noise; they do not require any particular speed.
@@ -249,7 +250,7 @@ func (s system) swap() Result {
 		return r
 	}
 	used := int64(*m.SwapTotalBytes - *m.SwapFreeBytes)
-	r.Current, r.Passed = Bytes(used), used == 0
+	r.Current, r.Passed = humanize.Bytes(used), used == 0
 	if used == 0 && *m.SwapTotalBytes == 0 {
 		r.Current = "0 (no swap)"
 	}
@@ -306,13 +307,13 @@ func openFiles() Result {
 }
 
 func lockedMemory() Result {
-	r := Result{Condition: "limit of locked memory", Required: ">= " + Bytes(minLockedMemory), Current: unknown,
+	r := Result{Condition: "limit of locked memory", Required: ">= " + humanize.Bytes(minLockedMemory), Current: unknown,
 		Severity: Warning, Passed: true}
 	n, ok := limit(unix.RLIMIT_MEMLOCK)
 	if !ok {
 		return r
 	}
-	if r.Current = Bytes(int64(min(n, 1<<62))); n == unix.RLIM_INFINITY {
+	if r.Current = humanize.Bytes(int64(min(n, 1<<62))); n == unix.RLIM_INFINITY {
 		r.Current = "unlimited"
 	}
 	if r.Passed = n >= minLockedMemory; !r.Passed {

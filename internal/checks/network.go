@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -65,7 +66,7 @@ func network(ctx context.Context, broker string, secure Dial, bandwidth bool) []
 	if sent, received, err := measureBandwidth(c); err != nil {
 		b.Current, b.Do = err.Error(), "the broker did not respond to large Metadata requests: omit --bandwidth"
 	} else {
-		b.Current, b.Passed = fmt.Sprintf("at least %s/s sent and %s/s received", Bytes(sent), Bytes(received)), true
+		b.Current, b.Passed = fmt.Sprintf("at least %s/s sent and %s/s received", humanize.Bytes(sent), humanize.Bytes(received)), true
 	}
 	return []Result{r, b}
 }

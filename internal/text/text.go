@@ -1,4 +1,4 @@
-// Package text has the text helpers that the programs share: plurals, byte sizes, edit distance and Unicode decoding.
+// Package text has the text helpers that the programs share: plurals, edit distance and Unicode decoding.
 package text
 
 import "fmt"
@@ -34,14 +34,4 @@ func Distance(s, t string) int {
 		before, prev, cur = prev, cur, before
 	}
 	return prev[len(b)]
-}
-
-// Bytes formats a size in binary units.
-func Bytes(n int64) string {
-	for i, unit := range []string{"TiB", "GiB", "MiB", "KiB"} {
-		if size := int64(1) << (40 - 10*i); n >= size {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(size), unit)
-		}
-	}
-	return fmt.Sprintf("%d B", n)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // published returns the newest results in dir, without those of other builds of StreamBus.
@@ -189,7 +191,7 @@ var failoverHeadings = []string{"Fault of the leader", "StreamBus", "Kafka", "Tr
 func failoverRows(s set) (rows []tableRow) {
 	for _, e := range failoverEvents {
 		if r, ok := s.find("Failover/event=" + e.name); ok {
-			trials := number(r.values["times"]) + " and " + number(r.values["kafka-times"])
+			trials := humanize.Number(r.values["times"]) + " and " + humanize.Number(r.values["kafka-times"])
 			rows = append(rows, tableRow{r, []string{e.title, r.format("p50-ms"), r.format("kafka-p50-ms"), trials}})
 		}
 	}

@@ -5,47 +5,24 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-)
 
-// number formats a value with three significant digits, and with thousands separators. A value with four digits keeps
-// them all, and one below 1 gets two.
-func number(v float64) string {
-	if math.IsInf(v, 1) {
-		return "∞"
-	}
-	digits := 3
-	if a := math.Abs(v); a < 1 {
-		digits = 2
-	} else if a >= 1000 && a < 10_000 {
-		digits = 4
-	}
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', digits, 64), 64) // parses what was just formatted
-	return grouped(strconv.FormatFloat(rounded, 'f', -1, 64))
-}
+	"github.com/streambus/streambus/internal/humanize"
+)
 
 // grouped adds thousands separators to an integer, and returns other text unchanged.
 func grouped(value string) string {
-	if _, err := strconv.ParseInt(value, 10, 64); err == nil {
-		for i := len(value) - 3; i > 0 && value[i-1] != '-'; i -= 3 {
-			value = value[:i] + "," + value[i:]
-		}
+	if n, err := strconv.ParseInt(value, 10, 64); err == nil {
+		return humanize.Count(n)
 	}
 	return value
 }
 
-// duration formats nanoseconds in the largest unit that leaves a value of at least 1. bench/peers reports the
-// latency of an overloaded broker as +Inf.
+// duration formats nanoseconds. bench/peers reports the latency of an overloaded broker as +Inf.
 func duration(ns float64) string {
 	if math.IsInf(ns, 1) {
 		return "overloaded"
 	}
-	for _, unit := range []string{"ns", "µs", "ms"} {
-		if math.Abs(ns) < 999.5 {
-			return number(ns) + " " + unit
-		}
-		ns /= 1000
-	}
-	return number(ns) + " s"
+	return humanize.Nanoseconds(ns)
 }
 
 // timeUnit matches the units of durations, such as ms, p99-us, clean-s:max and cpu-ns/op.
@@ -58,7 +35,7 @@ func cell(v float64, unit string) string {
 	if m := timeUnit.FindStringSubmatch(unit); m != nil {
 		return duration(v * nanoseconds[m[2]])
 	}
-	return number(v)
+	return humanize.Number(v)
 }
 
 // heading returns the title of a unit's column. It omits the unit of a duration, which each cell chooses.
@@ -79,10 +56,10 @@ func withUnit(v float64, unit string) string {
 	case timeUnit.MatchString(unit) || strings.HasPrefix(unit, "x-"):
 		return cell(v, unit)
 	case strings.Contains(unit, "%") || unit == "pct":
-		return number(v) + "%"
+		return humanize.Number(v) + "%"
 	}
 	if unit = unit[strings.LastIndex(unit, "-")+1:]; unit == "ratio" || unit == "B/B" {
-		return number(v)
+		return humanize.Number(v)
 	}
 	if unit == "s/Mrecord" { // the CPU time of one record
 		return duration(v * 1e3)
@@ -90,7 +67,7 @@ func withUnit(v float64, unit string) string {
 	if unit == "cores" && v == 1 {
 		unit = "core"
 	}
-	return number(v) + " " + unit
+	return humanize.Number(v) + " " + unit
 }
 
 // unitOf returns the unit of one of a result's values. For the two sides of a comparison of bench/peers, it ends the

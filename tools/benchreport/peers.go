@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // headline is a load of bench/peers, with the measures that the comparison with Kafka shows. SIZE in the title stands for the
@@ -80,9 +82,9 @@ func ratioCell(r result, unit string) string {
 		return ""
 	}
 	if lo, ranged := r.values[unit+":min"]; ranged {
-		return fmt.Sprintf("%s (%s–%s)", number(x), number(lo), number(r.values[unit+":max"]))
+		return fmt.Sprintf("%s (%s–%s)", humanize.Number(x), humanize.Number(lo), humanize.Number(r.values[unit+":max"]))
 	}
-	return number(x)
+	return humanize.Number(x)
 }
 
 // winner names the side that won every round, if any. A difference below 1% is a tie, as between two sides that both
@@ -194,7 +196,7 @@ func (d *doc) shrunkenISRs(s set) {
 		if own, kafka := r.values["streambus"], r.values["peer"]; part(r.name, "measure") == "ISR-replicas" &&
 			strings.HasPrefix(part(r.name, "peer"), "kafka") && own != kafka {
 			d.paragraph("The load `%s` is not comparable: its smallest ISR had %s replicas in StreamBus and %s in Kafka.",
-				part(r.name, "load"), number(own), number(kafka))
+				part(r.name, "load"), humanize.Number(own), humanize.Number(kafka))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // bar is one row of a plot.
@@ -67,7 +68,7 @@ func (p *plot) svg() string {
 func (p *plot) hint() string {
 	var parts []string
 	if p.line > 0 {
-		parts = append(parts, "the mark is at "+number(p.line))
+		parts = append(parts, "the mark is at "+humanize.Number(p.line))
 	}
 	if _, logarithmic := p.axis(); logarithmic {
 		parts = append(parts, "logarithmic scale")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // table is the main figures of a group. Its first column names the rows.
@@ -146,7 +147,7 @@ func backEnds(s set) table {
 			if calls.values[unit] == 0 {
 				return "-"
 			}
-			return number(ring.values[unit] / calls.values[unit])
+			return humanize.Number(ring.values[unit] / calls.values[unit])
 		}
 		name = describeName(strings.TrimPrefix(name, "Storage_"))
 		t.Rows = append(t.Rows, []string{name, ring.figure("MB/s"), calls.figure("MB/s"), ratio("MB/s"), ratio("CPU-s/GB")})

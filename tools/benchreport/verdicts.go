@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // The verdicts on a target. Only a miss of the specification is in capitals.
@@ -103,7 +105,7 @@ func (t *target) format(r result, v float64) string {
 	case math.IsInf(r.values["peer"], 1):
 		return r.format("streambus") + "; the peer is overloaded"
 	}
-	return number(v) + "× " + t.whose
+	return humanize.Number(v) + "× " + t.whose
 }
 
 // checkTargets returns all of the specification's targets, and the stretch goals that the results measure, the missed ones

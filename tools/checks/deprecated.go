@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/internal/checks"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/cpufreq"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 type (
@@ -58,7 +59,7 @@ func Table(w io.Writer, all []Result) error {
 func JSON(w io.Writer, all []Result) error { return checks.JSON(w, all) }
 
 // Bytes formats a size in binary units.
-func Bytes(n int64) string { return checks.Bytes(n) }
+func Bytes(n int64) string { return humanize.Bytes(n) }
 
 // ParseBytes parses a size or rate such as 10GiB, 50MB/s or 4096.
 func ParseBytes(text string) (int64, error) { return checks.ParseBytes(text) }

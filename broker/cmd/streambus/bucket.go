@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/base/bucket"
 	"github.com/streambus/streambus/broker/internal/base/bucket/s3"
@@ -19,6 +20,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/status"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -277,8 +279,8 @@ func (r *bucketReport) print(c *cobra.Command, f format) error {
 	fmt.Fprintf(out, "Cluster %s: %s, from %s to %s.\n", r.Cluster, text.Plural(r.Backups, "backup"),
 		r.Oldest.Format(timeLayout), r.Newest.Format(timeLayout))
 	fmt.Fprintf(out, "The backup of %s has %s, in %s with %s.\n", r.Verified.Format(timeLayout),
-		text.Plural(r.Topics, "topic"), text.Plural(int(r.Objects), "object"), text.Bytes(r.Bytes))
-	fmt.Fprintf(out, "Other backups and garbage take %s with %s.\n\n", text.Plural(int(r.OtherObjects), "object"), text.Bytes(r.OtherBytes))
+		text.Plural(r.Topics, "topic"), text.Plural(int(r.Objects), "object"), humanize.Bytes(r.Bytes))
+	fmt.Fprintf(out, "Other backups and garbage take %s with %s.\n\n", text.Plural(int(r.OtherObjects), "object"), humanize.Bytes(r.OtherBytes))
 	findings := r.Defects
 	for _, name := range r.Unknown {
 		findings = append(findings, bucketFinding{name, "not written by StreamBus; harmless"})

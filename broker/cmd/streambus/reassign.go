@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -162,7 +164,7 @@ func printDiskPlan(w io.Writer, disks []admin.DiskPlan) {
 		}
 		if before, after := 100*d.Before/d.Total, 100*max(d.After, 0)/d.Total; d.Incoming > 0 || before != after {
 			fmt.Fprintf(w, "Broker %d needs %s for new replicas; its disk of %s goes from %d%% to about %d%% full.\n",
-				d.Broker, text.Bytes(d.Incoming), text.Bytes(d.Total), before, after)
+				d.Broker, humanize.Bytes(d.Incoming), humanize.Bytes(d.Total), before, after)
 		}
 	}
 }

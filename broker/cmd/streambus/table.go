@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // noValue is the cell of an empty or unknown value.
@@ -59,7 +59,7 @@ func (c *column) add(v reflect.Value, quote func(string) string, terminal bool) 
 	case (v.CanInt() && v.Int() == -1) || (v.CanFloat() && v.Float() == -1):
 		cell = noValue
 	case c.bytes && terminal:
-		cell = text.Bytes(v.Int())
+		cell = humanize.Bytes(v.Int())
 	case c.text != nil:
 		cell = quote(c.text(v.Interface()))
 	default:

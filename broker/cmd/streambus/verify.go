@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -60,7 +62,7 @@ func verifyProgress(w io.Writer) func(admin.VerifyProgress) {
 	last := time.Now()
 	return func(p admin.VerifyProgress) {
 		if p.Done < p.Partitions && time.Since(last) >= 2*time.Second {
-			fmt.Fprintf(w, "%d of %d partitions are compared, %s of %s\n", p.Done, p.Partitions, text.Bytes(p.DoneBytes), text.Bytes(p.Bytes))
+			fmt.Fprintf(w, "%d of %d partitions are compared, %s of %s\n", p.Done, p.Partitions, humanize.Bytes(p.DoneBytes), humanize.Bytes(p.Bytes))
 			last = time.Now()
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -338,7 +339,7 @@ func summary(p *plan.Plan) string {
 	if len(p.Scenarios) == 1 {
 		word = "scenario"
 	}
-	return fmt.Sprintf("%d %s, %s records in %s", len(p.Scenarios), word, plan.FormatCount(n), plan.FormatDuration(d))
+	return fmt.Sprintf("%d %s, %s records in %s", len(p.Scenarios), word, humanize.Count(n), plan.FormatDuration(d))
 }
 
 // checkJSON prints the diagnostics of all scripts as one list.

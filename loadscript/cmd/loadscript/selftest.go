@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -470,7 +471,7 @@ func tryFreeze(ctx context.Context, network *mock.Network) (r freezeResult) {
 	case b.Injected() == 0:
 		r.Failure = "the broker did not freeze"
 	case r.IntendedNs < int64(pause)*95/100:
-		r.Failure = "a freeze of 2 s does not show in the p99: " + report.FormatLatency(r.IntendedNs)
+		r.Failure = "a freeze of 2 s does not show in the p99: " + humanize.Latency(r.IntendedNs)
 	case r.SentNs > r.IntendedNs/2:
 		r.Failure = "the service time also shows the freeze: the in-flight limit was not enforced"
 	}

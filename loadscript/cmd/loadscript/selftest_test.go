@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/mock"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -78,7 +78,7 @@ func TestFreezeShows(t *testing.T) {
 		if r.Failure != "" {
 			t.Error(r.Failure)
 		}
-		t.Logf("p99 from the intended time %s, from the real send %s", report.FormatLatency(r.IntendedNs), report.FormatLatency(r.SentNs))
+		t.Logf("p99 from the intended time %s, from the real send %s", humanize.Latency(r.IntendedNs), humanize.Latency(r.SentNs))
 	})
 }
 

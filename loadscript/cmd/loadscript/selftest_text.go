@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // write prints the result as text, with the verdict at both ends.
@@ -42,14 +42,14 @@ func (r *selftestResult) write(w io.Writer) error {
 
 	latency := columns.Table{Header: []string{"", "intended", "at the broker", "measured", "error"}, Right: []int{1, 2, 3, 4}}
 	for _, p := range r.Latency.Rows {
-		latency.Add(p.Name, report.FormatLatency(p.KnownNs), report.FormatLatency(p.BrokerNs), report.FormatLatency(p.MeasuredNs),
+		latency.Add(p.Name, humanize.Latency(p.KnownNs), humanize.Latency(p.BrokerNs), humanize.Latency(p.MeasuredNs),
 			fmt.Sprintf("%+.2f %%", 100*p.Off))
 	}
 	section(fmt.Sprintf("latency of %d records, delayed by a lognormal distribution", r.Latency.Records), latency)
 
-	freeze.Add("p99 from the intended send time", report.FormatLatency(r.Freeze.IntendedNs))
-	freeze.Add("p99 from the actual send time", report.FormatLatency(r.Freeze.SentNs))
-	section("a freeze of "+report.FormatLatency(r.Freeze.PauseNs), freeze)
+	freeze.Add("p99 from the intended send time", humanize.Latency(r.Freeze.IntendedNs))
+	freeze.Add("p99 from the actual send time", humanize.Latency(r.Freeze.SentNs))
+	section("a freeze of "+humanize.Latency(r.Freeze.PauseNs), freeze)
 
 	_, err := fmt.Fprintf(w, "%s\n%s in %s\n", b.String(), word, time.Duration(r.ElapsedNs).Round(100*time.Millisecond))
 	return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/reportstyle"
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -264,7 +265,7 @@ func (v *curveView) latencyAxis(low, high float64) scale {
 
 // shortLatency formats a latency without trailing zeros: "10 ms".
 func shortLatency(ns float64) string {
-	number, unit, _ := strings.Cut(report.FormatLatency(int64(ns)), " ")
+	number, unit, _ := strings.Cut(humanize.Latency(int64(ns)), " ")
 	if strings.Contains(number, ".") {
 		number = strings.TrimRight(strings.TrimRight(number, "0"), ".")
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
@@ -123,7 +124,7 @@ func TestMergedNotes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if notes := strings.Join(res.Scenarios[0].Notes, "\n"); !strings.Contains(notes, "rebalance took "+report.FormatLatency(40e6)) {
+	if notes := strings.Join(res.Scenarios[0].Notes, "\n"); !strings.Contains(notes, "rebalance took "+humanize.Latency(40e6)) {
 		t.Errorf("notes %q, want a rebalance of 40 ms", notes)
 	}
 	var model []string

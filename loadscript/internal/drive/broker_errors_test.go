@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -187,11 +188,11 @@ func TestCoordinatedOmission(t *testing.T) {
 		// A third of all records were due during the freeze and waited between 0 and 1 s, so p90 is about 700 ms. A
 		// much lower bound is enough to show that more than the eight in flight were affected.
 		if latency.P90Ns < int64(70*time.Millisecond)*3 {
-			t.Errorf("p90 from the intended time is %s: the freeze is hidden", report.FormatLatency(latency.P90Ns))
+			t.Errorf("p90 from the intended time is %s: the freeze is hidden", humanize.Latency(latency.P90Ns))
 		}
 		if service.P90Ns > latency.P90Ns/2 {
 			t.Errorf("p90 of the service time is %s, of the latency %s: the in-flight limit did not hold",
-				report.FormatLatency(service.P90Ns), report.FormatLatency(latency.P90Ns))
+				humanize.Latency(service.P90Ns), humanize.Latency(latency.P90Ns))
 		}
 		if sc.Totals.Pressed == 0 || sc.Peaks["unavailable_ns"] < float64(500*time.Millisecond) {
 			t.Errorf("pressed %d, unavailable %v: want the freeze in both", sc.Totals.Pressed, time.Duration(sc.Peaks["unavailable_ns"]))

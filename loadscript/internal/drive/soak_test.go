@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/mock"
@@ -103,7 +104,7 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 		if len(sc.Series) > measure.MaxRows || len(sc.Heat.Columns) > measure.MaxHeatmapColumns {
 			t.Errorf("%d rows, %d columns", len(sc.Series), len(sc.Heat.Columns))
 		}
-		if th := sc.Thresholds[0]; !th.Pass || !strings.HasPrefix(th.Shown, plan.FormatCount(int64(length.Minutes()))+" ") {
+		if th := sc.Thresholds[0]; !th.Pass || !strings.HasPrefix(th.Shown, humanize.Count(int64(length.Minutes()))+" ") {
 			t.Errorf("%+v: want a window for each minute", th)
 		}
 		if len(sc.Trends) != 1 || !sc.Trends[0].Pass || sc.Trends[0].Weak {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -149,9 +150,9 @@ func (b baseline) String() string {
 	if b.unknown != "" {
 		return "no baseline"
 	}
-	text := fmt.Sprintf("%.0f%% to %.0f%% of the offered rate, p99 up to %s", 100*b.low, 100*b.high, report.FormatLatency(b.p99[0]))
+	text := fmt.Sprintf("%.0f%% to %.0f%% of the offered rate, p99 up to %s", 100*b.low, 100*b.high, humanize.Latency(b.p99[0]))
 	if e2e := b.p99[1]; e2e > 0 {
-		text += ", e2e p99 up to " + report.FormatLatency(e2e)
+		text += ", e2e p99 up to " + humanize.Latency(e2e)
 	}
 	if len(b.lags) > 0 {
 		text += ", consumers caught up"

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -26,7 +27,7 @@ const (
 	minSaturatedWait = 500 * time.Millisecond
 )
 
-func formatTime(d time.Duration) string { return report.FormatLatency(int64(d)) }
+func formatTime(d time.Duration) string { return humanize.Latency(int64(d)) }
 
 // saturatedGenerator blames the generator for a failed validity check, unless it merely lagged by far less than the
 // records waited elsewhere.
@@ -91,7 +92,7 @@ func (d *diagnosis) outage() string {
 		return ""
 	}
 	return fmt.Sprintf("an outage: after %s at %s, a partition acknowledged nothing for %s",
-		worst.Fault, report.FormatLatency(worst.BeginNs), report.FormatLatency(worst.UnavailableNs))
+		worst.Fault, humanize.Latency(worst.BeginNs), humanize.Latency(worst.UnavailableNs))
 }
 
 // rejectedRecords names the most frequent error, if rejections are why the run missed its error limit or its rate.
@@ -105,7 +106,7 @@ func (d *diagnosis) rejectedRecords() string {
 	}
 	name, _, _ := strings.Cut(texts[0], ": ")
 	return fmt.Sprintf("rejected records: %s of %s failed, and the most frequent error was %s",
-		plan.FormatCount(n.Failed), plan.FormatCount(n.Handed), name)
+		humanize.Count(n.Failed), humanize.Count(n.Handed), name)
 }
 
 // rebalance blames a rebalance that was long enough, if the end-to-end latency or the group's lag peaked at that time.
@@ -228,7 +229,7 @@ func (d *diagnosis) hotPartition() string {
 		}
 		if d.standsOut(hot, typical) {
 			return fmt.Sprintf("the hot partition %s: it received %.0f %% of the records of %s partitions, and its %s was %s%s",
-				hot.Name(), 100*hot.Written/(hot.Written+others.Written), plan.FormatCount(int64(len(list))),
+				hot.Name(), 100*hot.Written/(hot.Written+others.Written), humanize.Count(int64(len(list))),
 				d.waitName(), formatTime(d.wait(hot.Cell)), comparison)
 		}
 	}
@@ -289,7 +290,7 @@ func (d *diagnosis) slowConsumer() (evidence string) {
 		if steady && growth > max(most, minRecords, written/100, first.Lags[key]/2) {
 			most = growth
 			evidence = fmt.Sprintf("a slow consumer: the lag of %s grew by %s for %s, to %s records, while the cluster acknowledged %s",
-				name, report.FormatRate(float64(growth)/took.Seconds()), plan.FormatDuration(took), plan.FormatCount(last.Lags[key]),
+				name, report.FormatRate(float64(growth)/took.Seconds()), plan.FormatDuration(took), humanize.Count(last.Lags[key]),
 				report.FormatRate(float64(written)/took.Seconds()))
 		}
 	}

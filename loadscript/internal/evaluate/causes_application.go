@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
@@ -39,7 +40,7 @@ func (d *diagnosis) faultyApplication() string {
 	var found []string
 	for _, g := range r.Watched {
 		if g.FailedToDrain() && g.StalledNs > 0 {
-			found = append(found, fmt.Sprintf("group %s stopped committing, with %s records left", g.Group, plan.FormatCount(g.Undrained)))
+			found = append(found, fmt.Sprintf("group %s stopped committing, with %s records left", g.Group, humanize.Count(g.Undrained)))
 		}
 	}
 	// If the cluster lost or duplicated requests, the replies only show that.
@@ -77,7 +78,7 @@ func (d *diagnosis) slowApplication() string {
 	for _, g := range r.Watched {
 		if len(signs) == 0 && g.CatchUpNs > int64(minLagGrowth)+g.ResolutionNs {
 			signs = append(signs, fmt.Sprintf("group %s was behind for %s, by up to %s records",
-				g.Group, report.FormatPolled(g.CatchUpNs), plan.FormatCount(g.MaxLag)))
+				g.Group, report.FormatPolled(g.CatchUpNs), humanize.Count(g.MaxLag)))
 		}
 	}
 	switch {

@@ -3,6 +3,7 @@ package evaluate
 import (
 	"fmt"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -37,7 +38,7 @@ func (ev *Evaluator) judgeCorrectnessOnly(r *report.Scenario) {
 	}
 	rejected := r.Totals.Failed
 	r.Thresholds = append(r.Thresholds, report.Threshold{
-		Expr: "no record is rejected", Value: float64(rejected), Shown: plan.FormatCount(rejected) + " rejected",
+		Expr: "no record is rejected", Value: float64(rejected), Shown: humanize.Count(rejected) + " rejected",
 		Pass: rejected == 0, Detail: "implied by --correctness-only",
 	})
 	d := diagnosis{ev: ev, result: r, symptom: plan.Threshold{Metric: "errors.rate"}}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -83,7 +84,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 			if view.Redelivered > 0 {
 				r.Notes = append(r.Notes,
 					fmt.Sprintf("%s got records of %s again, %s in all, because they were uncommitted at a rebalance; the log holds them once",
-						view.Name, v.Topic, plan.FormatCount(view.Redelivered)))
+						view.Name, v.Topic, humanize.Count(view.Redelivered)))
 			}
 		}
 	}
@@ -93,7 +94,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 			longest(&out, "max", ev.outcome.Consumers.rebalanceTimes(f.Plan.Group, workload.Window{From: 0, To: ev.outcome.End}))
 			r.Notes = append(r.Notes,
 				fmt.Sprintf("%s was rebalanced %s during the run; the longest rebalance took %s",
-					workload.ConsumerName(f.Plan), times(n), report.FormatLatency(int64(out.Value))))
+					workload.ConsumerName(f.Plan), times(n), humanize.Latency(int64(out.Value))))
 		}
 		if f.Plan.Rate > 0 {
 			r.Notes = append(r.Notes,

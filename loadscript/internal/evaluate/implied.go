@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -22,9 +23,9 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 	t := &r.Totals
 	errors := ev.uncovered("errors.rate", t.Failed+t.Unknown, func(c measure.Counts) int64 { return c.Failed + c.Unknown })
 	if rate := float64(errors) / float64(max(t.Handed, 1)); !interrupted && rate > impliedErrorRate {
-		shown := fmt.Sprintf("%s rejected, %s without a response", plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown))
+		shown := fmt.Sprintf("%s rejected, %s without a response", humanize.Count(t.Failed), humanize.Count(t.Unknown))
 		if errors < t.Failed+t.Unknown {
-			shown = plan.FormatCount(errors) + " errors that no threshold covers"
+			shown = humanize.Count(errors) + " errors that no threshold covers"
 		}
 		r.Thresholds = append(r.Thresholds, report.Threshold{
 			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrorRate), Value: rate, Shown: plan.FormatPercent(rate) + ": " + shown,
@@ -33,7 +34,7 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 	}
 	if dropped := ev.uncovered("dropped", t.Dropped, func(c measure.Counts) int64 { return c.Dropped }); dropped > 0 {
 		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: impliedNoDrops, Value: float64(dropped), Shown: plan.FormatCount(dropped),
+			Expr: impliedNoDrops, Value: float64(dropped), Shown: humanize.Count(dropped),
 			Detail: "implied: a record that could not be sent in time fails the run unless the script sets a limit for its topic and stage",
 		})
 	}
@@ -51,7 +52,7 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 		if topic := f.Plan.Topic.Name; f.Delivered == 0 && acked[topic] > 0 && !interrupted {
 			r.Thresholds = append(r.Thresholds, report.Threshold{
 				Expr:   workload.ConsumerName(f.Plan) + " receives records",
-				Shown:  fmt.Sprintf("0 of the %s acknowledged in %s", plan.FormatCount(acked[topic]), topic),
+				Shown:  fmt.Sprintf("0 of the %s acknowledged in %s", humanize.Count(acked[topic]), topic),
 				Detail: "implied: a consumer that receives nothing fails the run",
 			})
 		}

@@ -3,6 +3,7 @@ package evaluate
 import (
 	"fmt"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -48,18 +49,18 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	}
 	any := len(ev.plan.Verify) > 0 && len(ev.plan.Produce) > 0
 	sum, examples, once := ev.verdictTotals(r.Ledger)
-	lost := fmt.Sprintf("%s acknowledged, %d lost", plan.FormatCount(sum.Acked), sum.Lost)
+	lost := fmt.Sprintf("%s acknowledged, %d lost", humanize.Count(sum.Acked), sum.Lost)
 	if sum.Lost > 0 && sum.Gone > 0 {
 		lost += fmt.Sprintf(" (%d no longer in the log, %d never delivered)", sum.Gone, sum.Undelivered)
 	}
 	if sum.Compacted > 0 {
-		lost += fmt.Sprintf(", %s removed by compaction", plan.FormatCount(sum.Compacted))
+		lost += fmt.Sprintf(", %s removed by compaction", humanize.Count(sum.Compacted))
 	}
 	if sum.Expired > 0 {
 		lost += fmt.Sprintf(", %d removed by retention", sum.Expired)
 	}
 	if sum.Aborted > 0 {
-		lost += fmt.Sprintf(", %s aborted", plan.FormatCount(sum.Aborted))
+		lost += fmt.Sprintf(", %s aborted", humanize.Count(sum.Aborted))
 	}
 	if sum.Unknown > 0 {
 		lost += fmt.Sprintf(", %d with an unknown outcome (%d of them are in the log)", sum.Unknown, sum.UnknownSeen)
@@ -127,7 +128,7 @@ func (ev *Evaluator) verdictTotals(verdicts []ledger.Verdict) (sum ledger.Verdic
 	}
 	again := out.Duplicates + out.Phantom
 	once = &report.Invariant{Name: string(plan.ExactlyOnce), Count: out.Lost + again,
-		Detail: fmt.Sprintf("%s processed, %d of them missing, %d duplicated", plan.FormatCount(out.Acked), out.Lost, again)}
+		Detail: fmt.Sprintf("%s processed, %d of them missing, %d duplicated", humanize.Count(out.Acked), out.Lost, again)}
 	for _, kind := range []ledger.Kind{ledger.Lost, ledger.Duplicate, ledger.Phantom} {
 		once.Examples = append(once.Examples, found[kind]...)
 	}
@@ -138,7 +139,7 @@ func (ev *Evaluator) verdictTotals(verdicts []ledger.Verdict) (sum ledger.Verdic
 	switch why := unconfirmed(out); {
 	case once.Count > 0:
 	case left > 0:
-		once.Detail = fmt.Sprintf("%s processed; %d were unprocessed or unread at the end", plan.FormatCount(out.Acked), left)
+		once.Detail = fmt.Sprintf("%s processed; %d were unprocessed or unread at the end", humanize.Count(out.Acked), left)
 	case why != "":
 		once.Detail = why
 	default:

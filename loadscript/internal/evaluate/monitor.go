@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -220,7 +221,7 @@ func (m *Monitor) CheckReplies(collect func(*Outcome)) {
 		collect(ev.outcome)
 		lo, hi := ev.slots(t)
 		if n := ev.replyStat(t.Metric, lo, hi); !compare(n, t.Op, t.Value) {
-			m.abort(t.Expr + ": already " + plan.FormatCount(int64(n)))
+			m.abort(t.Expr + ": already " + humanize.Count(int64(n)))
 		}
 	}
 }

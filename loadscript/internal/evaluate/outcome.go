@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
@@ -93,13 +94,13 @@ func (fs Consumers) catchUpNotes() (notes []string) {
 			notes = append(notes, workload.ConsumerName(f.Plan)+" found nothing to read: it was already at the log end")
 		case took == 0 && f.Plan.Late:
 			notes = append(notes, fmt.Sprintf("%s started %s records behind, and ended %s behind",
-				workload.ConsumerName(f.Plan), plan.FormatCount(size), plan.FormatCount(f.BacklogLeft)))
+				workload.ConsumerName(f.Plan), humanize.Count(size), humanize.Count(f.BacklogLeft)))
 		case took == 0:
 			notes = append(notes, fmt.Sprintf("%s has read %s of its backlog of %s records",
-				workload.ConsumerName(f.Plan), plan.FormatCount(size-f.BacklogLeft), plan.FormatCount(size)))
+				workload.ConsumerName(f.Plan), humanize.Count(size-f.BacklogLeft), humanize.Count(size)))
 		default:
 			notes = append(notes, fmt.Sprintf("%s read its backlog of %s records in %s: %s",
-				workload.ConsumerName(f.Plan), plan.FormatCount(size), report.FormatLatency(int64(took)),
+				workload.ConsumerName(f.Plan), humanize.Count(size), humanize.Latency(int64(took)),
 				report.FormatRate(float64(size)/took.Seconds())))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -113,7 +114,7 @@ func (ev *Evaluator) flowFindings(flow *plan.Replies, got *reply.Result) []repor
 		addCount(&untracked, got.NoCount, "request", "had neither a list nor a number up to %d in %s, which count names", plan.MaxReplyCount, flow.Count.Part)
 	}
 	addCount(&untracked, got.Overflow, "request", "exceeded the limit of %s or %s awaiting a reply; lower the timeout",
-		plan.FormatCount(reply.MaxTracked), plan.FormatSize(reply.MaxSaved))
+		humanize.Count(reply.MaxTracked), plan.FormatSize(reply.MaxSaved))
 	list := []report.Finding{{Name: "requests tracked", Required: "all, each by a unique ID",
 		Measured: cmp.Or(strings.Join(untracked, "; "), "all"), Pass: len(untracked) == 0}}
 	all := reply.Sum(got.Slots)
@@ -122,12 +123,12 @@ func (ev *Evaluator) flowFindings(flow *plan.Replies, got *reply.Result) []repor
 		if len(flow.When) == 0 {
 			name = "requests with a count above 0"
 		}
-		list = append(list, report.Finding{Name: name, Required: "> 0", Measured: "0 of " + plan.FormatCount(got.Filtered)})
+		list = append(list, report.Finding{Name: name, Required: "> 0", Measured: "0 of " + humanize.Count(got.Filtered)})
 	}
 	// A few undecodable replies are the application's fault, and count as missing or wrong.
 	if got.Undecodable > 0 && got.Undecodable >= all.Answered {
 		list = append(list, report.Finding{Name: "records decoded", Required: "most",
-			Measured: plan.FormatCount(got.Undecodable) + " failures: " + got.DecodeError})
+			Measured: humanize.Count(got.Undecodable) + " failures: " + got.DecodeError})
 	}
 	return list
 }
@@ -158,7 +159,7 @@ func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 		}
 		if n > 0 {
 			list = append(list, report.Threshold{
-				Expr: metric + " <= 0", Value: n, Shown: plan.FormatCount(int64(n)), Examples: ev.replyExamples(metric),
+				Expr: metric + " <= 0", Value: n, Shown: humanize.Count(int64(n)), Examples: ev.replyExamples(metric),
 				Detail: "implied: every request gets exactly its expected replies unless the script sets a limit",
 			})
 		}

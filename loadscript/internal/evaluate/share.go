@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -47,7 +48,7 @@ func (ev *Evaluator) shareInvariants(r *report.Scenario) {
 		}
 		return v
 	}
-	detail := fmt.Sprintf("%s finished, %d skipped", plan.FormatCount(sum.Finished()), sum.Skipped)
+	detail := fmt.Sprintf("%s finished, %d skipped", humanize.Count(sum.Finished()), sum.Skipped)
 	for _, part := range []struct {
 		n    int64
 		text string
@@ -56,7 +57,7 @@ func (ev *Evaluator) shareInvariants(r *report.Scenario) {
 		{sum.Pending, "unfinished at the end"}, {sum.PendingDeadLetters, "still waiting for a dead letter"},
 	} {
 		if part.n > 0 {
-			detail += fmt.Sprintf(", %s %s", plan.FormatCount(part.n), part.text)
+			detail += fmt.Sprintf(", %s %s", humanize.Count(part.n), part.text)
 		}
 	}
 	finished := invariant(plan.AllFinished, ledger.Unfinished, sum.Skipped+sum.MissingDeadLetters, detail)

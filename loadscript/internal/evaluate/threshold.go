@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -28,7 +29,7 @@ func formatValue(unit plan.Unit, v float64) string {
 	case math.IsInf(v, 0):
 		return "none"
 	case unit == plan.UnitDuration:
-		return report.FormatLatency(int64(v))
+		return humanize.Latency(int64(v))
 	}
 	return plan.FormatValue(unit, v)
 }
@@ -255,7 +256,7 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 		longest(&most, t.Stat, bounds)
 		out.AtLeast = !compare(most.Value, t.Op, t.Value) // otherwise the limit holds wherever the true value lies
 		out.Detail = fmt.Sprintf("%d of %d not recovered before the next fault, so it may be up to %s", bound,
-			len(r.Recoveries), report.FormatLatency(int64(most.Value)))
+			len(r.Recoveries), humanize.Latency(int64(most.Value)))
 	}
 	if never != "" {
 		out.Value, out.Detail = math.Inf(1), "never after "+never

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -212,12 +213,12 @@ func (w *tracker) abortReason() string {
 			may, n := (1-q)*max(w.planned, float64(g.latencies.Count())), float64(g.latencies.Count())
 			if now := 1 - may/n; now > 0 && !compare(float64(g.latencies.Quantile(now)), w.plan.Op, limit) {
 				return fmt.Sprintf("more than %s of the %s records have been slower", plan.FormatPercent(1-q),
-					plan.FormatCount(int64(w.planned)))
+					humanize.Count(int64(w.planned)))
 			}
 		}
 	case w.plan.Metric == "errors.rate" && upper && w.planned > 0:
 		if least := g.sum / max(w.planned, g.sent, 1); !compare(least, w.plan.Op, limit) {
-			return fmt.Sprintf("%s errors already", plan.FormatCount(int64(g.sum)))
+			return fmt.Sprintf("%s errors already", humanize.Count(int64(g.sum)))
 		}
 	case (w.plan.Metric == "dropped" || w.plan.Metric == "late" || g.stat == "max") && upper,
 		g.stat == "min" && !upper && !math.IsInf(g.min, 1):
@@ -257,8 +258,8 @@ func (w *tracker) windowResult(out *report.Threshold) {
 	fraction := float64(w.passed) / float64(w.evaluated)
 	out.Value, out.Samples = w.worst.Value, w.worst.Samples
 	out.Pass = fraction >= w.required()-1e-9
-	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)),
-		plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
+	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", humanize.Count(int64(w.passed)),
+		humanize.Count(int64(w.evaluated)), w.format(w.worst.Value))
 	if out.Weak = w.weak > 0; out.Weak {
 		out.Detail = fmt.Sprintf("too few samples in %s: %s means little there", text.Plural(w.weak, "window"), w.plan.Stat)
 	}

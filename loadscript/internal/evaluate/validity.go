@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -81,8 +82,8 @@ func (ev *Evaluator) generatorFindings(r *report.Scenario) (list []report.Findin
 	n := len(ev.plan.Stages)
 	lag := ev.metrics.Lag.Merged(1, n+1).Quantile(.99)
 	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagFraction), ev.monitor.limits.LagFloor)
-	late := report.Finding{Name: lagFinding, Required: "<= " + report.FormatLatency(int64(limit)),
-		Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
+	late := report.Finding{Name: lagFinding, Required: "<= " + humanize.Latency(int64(limit)),
+		Measured: humanize.Latency(int64(lag)), Pass: lag <= limit}
 	if !late.Pass && ev.lagIsHarmless(r, lag) {
 		late.Pass, late.Warn = true, true
 		late.Detail = "the machine was busy; the latencies include the lag, so they err on the high side"
@@ -134,7 +135,7 @@ func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
 		}
 	}
 	if ev.plan.MaxInFlight > 0 && ev.outcome.Counts.Backpressured > 0 {
-		return "max_in_flight = " + plan.FormatCount(int64(ev.plan.MaxInFlight))
+		return "max_in_flight = " + humanize.Count(int64(ev.plan.MaxInFlight))
 	}
 	if part := ev.sentOnTime(r, plan.Threshold{}); part < maxrate.MinAchieved && r.Totals.AckedRate >= maxrate.MinAchieved*r.Totals.HandedRate {
 		return fmt.Sprintf("records sent on time: %.0f %%", 100*part)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
@@ -97,16 +98,16 @@ func (d *diagnosis) account(b *report.Bottleneck) {
 }
 
 func (d *diagnosis) describe(w report.Waits) string {
-	text := "generator " + report.FormatLatency(w.GeneratorNs)
+	text := "generator " + humanize.Latency(w.GeneratorNs)
 	if linger := d.linger(); linger > 0 {
 		text += " with a linger of " + plan.FormatDuration(linger)
 	}
-	text += ", broker and network " + report.FormatLatency(w.BrokerNs)
+	text += ", broker and network " + humanize.Latency(w.BrokerNs)
 	if slices.ContainsFunc(d.ev.plan.Produce, func(f plan.Produce) bool { return f.Transaction != nil }) {
 		text += " until the transaction's commit"
 	}
 	if w.ConsumerNs > 0 {
-		text += ", consumer " + report.FormatLatency(w.ConsumerNs)
+		text += ", consumer " + humanize.Latency(w.ConsumerNs)
 	}
 	return text
 }

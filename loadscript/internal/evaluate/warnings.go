@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -24,7 +25,7 @@ func (ev *Evaluator) allowedViolations(r *report.Scenario) (list []report.Warnin
 		}
 		found := v.Detail
 		if word := v.Violation(); word != "" {
-			found = fmt.Sprintf("%s %s of %s records", plan.FormatCount(v.Count), word, plan.FormatCount(r.Totals.Acked))
+			found = fmt.Sprintf("%s %s of %s records", humanize.Count(v.Count), word, humanize.Count(r.Totals.Acked))
 		}
 		list = append(list, report.Warning{Kind: report.AllowedViolation, Check: v.Name, Text: found + ", " + ev.whyAllowed(r, v.Name)})
 	}
@@ -81,7 +82,7 @@ func (ev *Evaluator) uncheckedRecords(r *report.Scenario) []report.Warning {
 		found = "loss, duplicates, order and corruption were not checked, because verify is empty"
 	case r.Unaccounted() > 0:
 		found = fmt.Sprintf("%s of the %s records sent with acks=0 were not found in the log, and may be lost",
-			plan.FormatCount(r.Unaccounted()), plan.FormatCount(r.Totals.Unconfirmed))
+			humanize.Count(r.Unaccounted()), humanize.Count(r.Totals.Unconfirmed))
 	default:
 		return nil
 	}

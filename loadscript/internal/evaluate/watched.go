@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -81,7 +82,7 @@ func (ev *Evaluator) impliedDrain(r *report.Scenario) {
 		if !g.FailedToDrain() || ev.outcome.Interrupted || ev.monitor.IsAborted() {
 			continue
 		}
-		shown := plan.FormatCount(g.Undrained) + " records were not committed"
+		shown := humanize.Count(g.Undrained) + " records were not committed"
 		if g.Undrained == 0 {
 			shown = "its offsets could not be fetched"
 		} else if g.StalledNs > 0 {
@@ -98,7 +99,7 @@ func (ev *Evaluator) impliedDrain(r *report.Scenario) {
 func (ev *Evaluator) watchedGroups(r *report.Scenario) (notes []string, findings []report.Finding) {
 	for _, g := range r.Watched {
 		note := fmt.Sprintf("watched group %s was at most %s records behind, and %s at the end",
-			g.Group, plan.FormatCount(g.MaxLag), plan.FormatCount(g.LastLag))
+			g.Group, humanize.Count(g.MaxLag), humanize.Count(g.LastLag))
 		if g.ResolutionNs > 0 {
 			note += fmt.Sprintf("; it commits about every %s, so its lag and times can be that much too high", report.FormatPolled(g.ResolutionNs))
 		}

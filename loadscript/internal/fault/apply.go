@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
@@ -96,7 +97,7 @@ func (s *activeFault) end(ctx context.Context) (detail string, err error) {
 	if s.needsTraffic && bytes == 0 && err == nil {
 		err = fmt.Errorf("%w: no traffic crossed the links during the fault", errNoEffect)
 	}
-	seen := fmt.Sprintf("%s frames, %s over %d links", plan.FormatCount(frames), plan.FormatSize(float64(bytes)), len(s.affected))
+	seen := fmt.Sprintf("%s frames, %s over %d links", humanize.Count(frames), plan.FormatSize(float64(bytes)), len(s.affected))
 	if s.fault.Loss > 0 {
 		seen += fmt.Sprintf(", %d stalls", now.Stalls-s.before.Stalls)
 	}
@@ -229,7 +230,7 @@ func (s *activeFault) healFailpoints(ctx context.Context) (detail string, err er
 		return "the effect is unknown, because a broker has exited", nil
 	}
 	if sum > 0 {
-		return fmt.Sprintf(s.failpoint.effect, plan.FormatCount(sum)), nil
+		return fmt.Sprintf(s.failpoint.effect, humanize.Count(sum)), nil
 	}
 	return "", fmt.Errorf("%w: %s", errNoEffect, s.failpoint.noEffect)
 }

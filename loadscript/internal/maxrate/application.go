@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -26,7 +27,7 @@ func ApplicationOverload(r *report.Scenario, hold time.Duration) (signs []string
 	}
 	by, over := growth(r, hold, func(row *report.Second) (int64, bool) { return row.Reply.P50Ns, row.Reply.N > 0 })
 	if fallsBehind(time.Duration(by), over) {
-		signs = append(signs, fmt.Sprintf("the median reply latency grew by %s in %s", report.FormatLatency(by), plan.FormatDuration(over)))
+		signs = append(signs, fmt.Sprintf("the median reply latency grew by %s in %s", humanize.Latency(by), plan.FormatDuration(over)))
 	}
 	return signs
 }
@@ -40,9 +41,9 @@ func groupOverload(r *report.Scenario, g report.Consumer, hold time.Duration) st
 	switch {
 	case by > minBacklogGrowth && g.Written > 0 && fallsBehind(time.Duration(float64(hold)*float64(by)/float64(g.Written)), over):
 		return fmt.Sprintf("group %s consumed %s, and its backlog grew by %s records in %s",
-			g.Group, report.FormatRate(g.Rate), plan.FormatCount(by), plan.FormatDuration(over))
+			g.Group, report.FormatRate(g.Rate), humanize.Count(by), plan.FormatDuration(over))
 	case g.FailedToDrain():
-		return fmt.Sprintf("group %s left %s records uncommitted", g.Group, plan.FormatCount(g.Undrained))
+		return fmt.Sprintf("group %s left %s records uncommitted", g.Group, humanize.Count(g.Undrained))
 	case time.Duration(g.DrainNs-2*g.ResolutionNs) > catchUpLimit(hold):
 		return fmt.Sprintf("group %s took %s to drain after the load ended", g.Group, report.FormatPolled(g.DrainNs))
 	}

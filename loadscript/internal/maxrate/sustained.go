@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -26,7 +27,7 @@ func Overload(r *report.Scenario, hold time.Duration) (signs []string) {
 		signs = append(signs, sign)
 	}
 	if n := r.Totals.Dropped; n > 0 {
-		signs = append(signs, plan.FormatCount(n)+" records could not be sent in time")
+		signs = append(signs, humanize.Count(n)+" records could not be sent in time")
 	}
 	limit := catchUpLimit(hold)
 	if took := catchUpTime(r, hold); took > limit {

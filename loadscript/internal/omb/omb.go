@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -345,7 +346,7 @@ func (r *parser) crossCheck(w *workload) {
 	if w.Topics*max(w.SubscriptionsPerTopic, 1) > maxFlows {
 		r.report(r.pos(r.at["topics"]),
 			fmt.Sprintf("%d topics with %d subscriptions each are more than %s", w.Topics, w.SubscriptionsPerTopic,
-				plan.FormatCount(maxFlows)), "", "topics: 100")
+				humanize.Count(maxFlows)), "", "topics: 100")
 	}
 	if w.ConsumerBacklogSizeGB > 0 && w.SubscriptionsPerTopic == 0 {
 		r.report(r.pos(r.at["consumerBacklogSizeGB"]), "a backlog needs consumers that drain it", "", "subscriptionsPerTopic: 1")
@@ -527,7 +528,7 @@ func integer(lo, hi int, field func(*workload) *int) func(*workload, *yaml.Node)
 	return func(w *workload, v *yaml.Node) error {
 		n, err := strconv.ParseInt(v.Value, 10, 64)
 		if v.Kind != yaml.ScalarNode || err != nil || n < int64(lo) || n > int64(hi) {
-			return fmt.Errorf("must be a whole number from %d to %s, not %q", lo, plan.FormatCount(int64(hi)), v.Value)
+			return fmt.Errorf("must be a whole number from %d to %s, not %q", lo, humanize.Count(int64(hi)), v.Value)
 		}
 		*field(w) = int(n)
 		return nil

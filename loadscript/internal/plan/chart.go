@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -180,7 +181,7 @@ func (s *Scenario) chartStages(out *chartWriter) {
 		n := CumulativeRecords(s.Stages, start+st.Duration) - CumulativeRecords(s.Stages, start)
 		table.Add(string(stageLetter(i)), st.Name, FormatDuration(start),
 			FormatDuration(st.Duration), st.describeRate(),
-			FormatCount(int64(math.Round(n))))
+			humanize.Count(int64(math.Round(n))))
 		start += st.Duration
 	}
 	out.WriteString(table.Render(out.width))
@@ -206,7 +207,7 @@ func (s *Scenario) chartFaults(out *chartWriter) {
 		if f.Every > 0 {
 			times = "every " + FormatDuration(f.Every)
 			if known {
-				times = fmt.Sprintf("%s: %s", times, FormatCount(int64(len(f.Occurrences(length, maxOccurrences)))))
+				times = fmt.Sprintf("%s: %s", times, humanize.Count(int64(len(f.Occurrences(length, maxOccurrences)))))
 			}
 		}
 		table.Add(string(faultDigit(i)), f.describe(), FormatDuration(f.At), lasts, times)
@@ -269,7 +270,7 @@ func (s *Scenario) chartTotals(out *chartWriter) {
 			FormatPercent(st.Within), FormatDuration(st.Over), FormatDuration(st.Timeout))
 	}
 	if s.Executor == nil {
-		row("records", "%s (%s arrivals, seed %d)", FormatCount(t.Records), s.Arrivals, s.Seed)
+		row("records", "%s (%s arrivals, seed %d)", humanize.Count(t.Records), s.Arrivals, s.Seed)
 	}
 	if t.Records > 0 {
 		row("bytes", "%s of values", FormatSize(float64(t.Bytes)))
@@ -381,5 +382,5 @@ func orDefault(n int, text string) string {
 	if n == 0 {
 		return text
 	}
-	return FormatCount(int64(n))
+	return humanize.Count(int64(n))
 }

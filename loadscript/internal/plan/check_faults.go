@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // TargetKinds lists the valid values of Target.Kind.
@@ -33,7 +35,7 @@ type faultChecker struct {
 
 func (c *faultChecker) scenario() {
 	if len(c.s.Faults) > MaxFaults {
-		c.add(c.s.Pos, "faults", fmt.Sprintf("%d faults: at most %s are allowed", len(c.s.Faults), FormatCount(MaxFaults)), "")
+		c.add(c.s.Pos, "faults", fmt.Sprintf("%d faults: at most %s are allowed", len(c.s.Faults), humanize.Count(MaxFaults)), "")
 		return
 	}
 	if len(c.s.Faults) > 0 && c.s.Searches() {
@@ -71,7 +73,7 @@ func (c *faultChecker) repetition(f *Fault, length time.Duration) {
 			fmt.Sprintf("every = %q", FormatDuration(2*lasts)))
 	}
 	if length/f.Every > maxOccurrences {
-		c.add(f.Pos, "every", fmt.Sprintf("fault.%s would repeat more than %s times", f.Kind, FormatCount(maxOccurrences)), `every = "1m"`)
+		c.add(f.Pos, "every", fmt.Sprintf("fault.%s would repeat more than %s times", f.Kind, humanize.Count(maxOccurrences)), `every = "1m"`)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -147,11 +148,11 @@ func (k Key) describe() string {
 		if k.N == 0 {
 			return "sequential()"
 		}
-		return fmt.Sprintf("sequential(%s)", FormatCount(int64(k.N)))
+		return fmt.Sprintf("sequential(%s)", humanize.Count(int64(k.N)))
 	case "zipf":
-		return fmt.Sprintf("zipf(%s, s=%v)", FormatCount(int64(k.N)), k.S)
+		return fmt.Sprintf("zipf(%s, s=%v)", humanize.Count(int64(k.N)), k.S)
 	case "hot":
-		return fmt.Sprintf("hot(%s, %s take %s)", FormatCount(int64(k.N)), FormatPercent(k.Hot), FormatPercent(k.Share))
+		return fmt.Sprintf("hot(%s, %s take %s)", humanize.Count(int64(k.N)), FormatPercent(k.Hot), FormatPercent(k.Share))
 	case "generated":
 		return k.Value.describe()
 	case "field":
@@ -159,7 +160,7 @@ func (k Key) describe() string {
 	case "file":
 		return fmt.Sprintf("file(%s, %s)", k.Path, text.Plural(k.N, "key"))
 	default:
-		return fmt.Sprintf("%s(%s)", k.Kind, FormatCount(int64(k.N)))
+		return fmt.Sprintf("%s(%s)", k.Kind, humanize.Count(int64(k.N)))
 	}
 }
 

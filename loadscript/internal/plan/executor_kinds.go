@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -80,7 +81,7 @@ func (c *loadChecker) clients(e *Executor) {
 
 func describeFullSpeed(e *Executor) string {
 	if e.InFlight > 0 {
-		return fmt.Sprintf("full speed, %s records in flight", FormatCount(int64(e.InFlight)))
+		return fmt.Sprintf("full speed, %s records in flight", humanize.Count(int64(e.InFlight)))
 	}
 	return "full speed"
 }
@@ -96,9 +97,9 @@ func (c *loadChecker) timed(e *Executor) {
 
 func describeRecords(e *Executor) string {
 	if e.Throttle > 0 {
-		return fmt.Sprintf("%s records at up to %s", FormatCount(e.Records), FormatRate(e.Throttle))
+		return fmt.Sprintf("%s records at up to %s", humanize.Count(e.Records), FormatRate(e.Throttle))
 	}
-	return FormatCount(e.Records) + " records at full speed"
+	return humanize.Count(e.Records) + " records at full speed"
 }
 
 func (c *loadChecker) records(e *Executor) {

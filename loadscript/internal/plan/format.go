@@ -53,19 +53,6 @@ func FormatSize(bytes float64) string {
 	return trimFloat(bytes) + "B"
 }
 
-// FormatCount prints an integer with thousands separators: "1,234,567".
-func FormatCount(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	sign := ""
-	if s[0] == '-' {
-		sign, s = "-", s[1:]
-	}
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return sign + s
-}
-
 // FormatPercent prints a fraction: 0.001 is "0.1%".
 func FormatPercent(fraction float64) string { return trimDecimals(fraction*100, 4) + "%" }
 

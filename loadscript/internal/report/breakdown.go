@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -136,7 +137,7 @@ func (t *textWriter) breakdown(s *Scenario) {
 		rows := [][]string{{"slowest " + noun + "s", "records", "mean service time", "mean e2e", "peak lag"}}
 		for _, r := range list[:min(len(list), shownBreakdownRows)] {
 			c := r.Whole
-			rows = append(rows, []string{r.Name + r.note(noun), formatCount(c.Records), mean(c.ServiceNs), mean(c.E2ENs), formatCount(c.Lag)})
+			rows = append(rows, []string{r.Name + r.note(noun), humanize.Count(c.Records), mean(c.ServiceNs), mean(c.E2ENs), humanize.Count(c.Lag)})
 		}
 		if len(s.Config.Consume)+len(s.Watched) == len(s.Config.ShareConsumers()) {
 			rows = withoutColumn(rows, "peak lag")

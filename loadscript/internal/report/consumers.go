@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -213,7 +214,7 @@ func watchedCards(s *Scenario) (list []card) {
 		}
 		list = append(list,
 			card{"Rate of " + g.Group, FormatRate(g.Rate),
-				fmt.Sprintf("%s committed, %s written", formatCount(g.Consumed), formatCount(g.Written)), class("consume.rate")},
+				fmt.Sprintf("%s committed, %s written", humanize.Count(g.Consumed), humanize.Count(g.Written)), class("consume.rate")},
 			card{"Peak lag time of " + g.Group, FormatPolled(g.MaxLagNs), g.resolution(), class("consume.lag_time")}, drain)
 	}
 	return list

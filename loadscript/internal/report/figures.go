@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -40,11 +41,11 @@ func (f Figure) Format(v float64) string {
 	case f.Unit == plan.UnitDuration && f.Polled:
 		return FormatPolled(int64(v))
 	case f.Unit == plan.UnitDuration:
-		return FormatLatency(int64(v))
+		return humanize.Latency(int64(v))
 	case f.Unit == plan.UnitRate:
 		return FormatRate(v)
 	case f.Unit == plan.UnitCount:
-		return formatCount(int64(v))
+		return humanize.Count(int64(v))
 	}
 	return plan.FormatValue(f.Unit, v)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -192,10 +193,10 @@ func realisticRun(secs int, seed uint64) *Results {
 	s.Ledger = []ledger.Verdict{{Topic: "orders", Sent: t.Acked, Acked: t.Acked, Unknown: t.Unknown}}
 	for _, n := range []string{"no_loss", "no_duplicates", "in_order", "no_corruption"} {
 		s.Invariants = append(s.Invariants,
-			Invariant{Name: n, Judged: true, Pass: true, Detail: fmt.Sprintf("%s acknowledged, 0 violations", formatCount(t.Acked))})
+			Invariant{Name: n, Judged: true, Pass: true, Detail: fmt.Sprintf("%s acknowledged, 0 violations", humanize.Count(t.Acked))})
 	}
 	s.Thresholds = []Threshold{
-		{Expr: "produce.latency.p99 < 50ms", Shown: FormatLatency(l.P99Ns), Pass: l.P99Ns < 5e7},
+		{Expr: "produce.latency.p99 < 50ms", Shown: humanize.Latency(l.P99Ns), Pass: l.P99Ns < 5e7},
 		{Expr: "recovery.time < 15s", Shown: "4.20 s", Pass: true}, {Expr: "errors.rate < 0.1%", Shown: "0.02%", Pass: true},
 	}
 	s.Trends = []Trend{{Expr: "broker.memory.rss < 1MiB/h", Shown: "1.03 GiB/h", Pass: true, Weak: true}}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -35,7 +36,7 @@ func leadCards(s *Scenario) (list []card) {
 		list = append(list, lagCard(s))
 	}
 	if s.MaxRate > 0 {
-		note := cmp.Or(s.MaxRateCaveat, "highest passing of "+formatCount(int64(len(s.Probes)))+" probes")
+		note := cmp.Or(s.MaxRateCaveat, "highest passing of "+humanize.Count(int64(len(s.Probes)))+" probes")
 		list = append(list, card{"Maximum rate", s.maxRate(), note, ""})
 	}
 	if s.aboutDistance() {
@@ -105,12 +106,12 @@ func replyCards(s *Scenario) (list []card) {
 	r := s.Replies
 	wrong := card{"Wrong replies", "not checked", "replies(…) has no expect", "weak"}
 	if s.checksReplies() {
-		wrong = card{"Wrong replies", formatCount(r.Wrong), "of " + formatCount(max(r.Received, r.Answered)) + " replies", s.classOf("reply.wrong", "")}
+		wrong = card{"Wrong replies", humanize.Count(r.Wrong), "of " + humanize.Count(max(r.Received, r.Answered)) + " replies", s.classOf("reply.wrong", "")}
 	}
 	return append(list,
-		card{"Missing replies", formatCount(r.Missing), "of " + formatCount(r.Answered+r.Missing) + " requests",
+		card{"Missing replies", humanize.Count(r.Missing), "of " + humanize.Count(r.Answered+r.Missing) + " requests",
 			s.classOf("reply.missing", "")},
-		card{"Repeated replies", formatCount(r.Repeated), "and " + formatCount(r.Unmatched) + " late or unmatched",
+		card{"Repeated replies", humanize.Count(r.Repeated), "and " + humanize.Count(r.Unmatched) + " late or unmatched",
 			s.classOf("reply.repeated", "")}, wrong)
 }
 
@@ -121,10 +122,10 @@ func catchUpCard(s *Scenario) (c card, ok bool) {
 		switch {
 		case f.Backlog == 0:
 		case f.TookNs == 0:
-			note := f.Consumer + " read " + formatCount(f.Backlog-f.Left) + " of " + formatCount(f.Backlog) + " records"
+			note := f.Consumer + " read " + humanize.Count(f.Backlog-f.Left) + " of " + humanize.Count(f.Backlog) + " records"
 			return card{"Catch-up rate", "not caught up", note, s.classOf("consume.catch_up", "weak")}, true
 		case f.TookNs > longest:
-			note := f.Consumer + " read " + formatCount(f.Backlog) + " records in " + FormatLatency(f.TookNs)
+			note := f.Consumer + " read " + humanize.Count(f.Backlog) + " records in " + humanize.Latency(f.TookNs)
 			c, longest = card{"Catch-up rate", FormatRate(float64(f.Backlog) / seconds(f.TookNs)), note,
 				s.classOf("consume.catch_up", "")}, f.TookNs
 		}
@@ -153,6 +154,6 @@ func lagCard(s *Scenario) card {
 	if worst.MaxLag < 0 {
 		return card{"Peak lag", "–", "not measured", s.classOf("consume.lag", "weak")}
 	}
-	return card{"Peak lag", formatCount(worst.MaxLag), "records, in " + worst.Group + "; " + formatCount(worst.LastLag) + " at the end",
+	return card{"Peak lag", humanize.Count(worst.MaxLag), "records, in " + worst.Group + "; " + humanize.Count(worst.LastLag) + " at the end",
 		s.classOf("consume.lag.", "")}
 }

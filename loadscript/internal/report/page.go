@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/reportstyle"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/internal/uplot"
@@ -44,7 +45,7 @@ type page struct {
 	Running  string // for a live page before the verdict: how far the run is
 }
 
-var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"n": formatCount}).Parse(pageHTML))
+var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"n": humanize.Count}).Parse(pageHTML))
 
 // pagePoints limits the points per series, summed over all scenarios, to keep the page below 500 KB.
 const pagePoints = 3600
@@ -143,7 +144,7 @@ func environment(r *Results) [][2]string {
 		{"CPU", oneLine(fmt.Sprintf("%s %s, %s", r.Host.CPU, r.Host.Arch, text.Plural(r.Host.Cores, "core")))},
 	}
 	if r.Host.Memory > 0 {
-		list = append(list, [2]string{"Memory", formatBytes(r.Host.Memory)})
+		list = append(list, [2]string{"Memory", humanize.ShortBytes(r.Host.Memory)})
 	}
 	list = append(list, [2]string{"System", oneLine(r.Host.OS + " " + r.Host.Kernel + ", " + r.Host.Go)},
 		[2]string{"Brokers", strings.Join(r.Cluster.Brokers, ", ")})

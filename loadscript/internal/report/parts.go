@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // partTable holds the results by topic or by consumer group.
@@ -32,9 +34,9 @@ func topicTable(s *Scenario) partTable {
 			offered = cell{Text: FormatRate(p.OfferedRate)}
 		}
 		row := partRow{Name: p.Topic, Bad: p.Failed+p.Unknown+p.Dropped > 0,
-			Cells: []cell{offered, {Text: FormatRate(p.AckedRate)}, {Text: formatBytes(int64(p.BytesRate)) + "/s"}}}
+			Cells: []cell{offered, {Text: FormatRate(p.AckedRate)}, {Text: humanize.ShortBytes(int64(p.BytesRate)) + "/s"}}}
 		row.Cells = append(row.Cells, keyPercentiles(p.Produce)...)
-		row.Cells = append(row.Cells, cell{Text: formatCount(p.Failed + p.Unknown)}, cell{Text: formatCount(p.Dropped)})
+		row.Cells = append(row.Cells, cell{Text: humanize.Count(p.Failed + p.Unknown)}, cell{Text: humanize.Count(p.Dropped)})
 		t.Rows = append(t.Rows, row)
 	}
 	return t
@@ -70,7 +72,7 @@ func (s *Scenario) consumerCells(c *Consumer) map[string]cell {
 		}
 	}
 	if p := s.groupPart(c.Group); p != nil {
-		cells["Delivered"], cells["Bytes"] = cell{Text: formatCount(p.Delivered)}, cell{Text: formatBytes(p.ReadBytes)}
+		cells["Delivered"], cells["Bytes"] = cell{Text: humanize.Count(p.Delivered)}, cell{Text: humanize.ShortBytes(p.ReadBytes)}
 		if p.E2E != nil {
 			q := keyPercentiles(p.E2E)
 			cells["e2e p50"], cells["p99"], cells["max"] = q[0], q[1], q[2]

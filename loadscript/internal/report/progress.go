@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -117,18 +118,18 @@ func (p *Progress) showPlain(s Snapshot) {
 	}
 	if s.Alone {
 		p.write(fmt.Sprintf("%s: %s %s, consumed %s, lag %s%s\n", s.Scenario, where(s), loadTime(s),
-			FormatRate(s.Consumed), formatCount(s.Lag), figures))
+			FormatRate(s.Consumed), humanize.Count(s.Lag), figures))
 		return
 	}
 	text := fmt.Sprintf("%s: %s %s, offered %s, achieved %s, p50 %s, p99 %s, in flight %s", s.Scenario, where(s),
 		loadTime(s), FormatRate(s.Offered), FormatRate(s.Achieved),
-		latency(s.P50), latency(s.P99), formatCount(s.InFlight))
+		latency(s.P50), latency(s.P99), humanize.Count(s.InFlight))
 	if s.Reads {
-		text += ", lag " + formatCount(s.Lag)
+		text += ", lag " + humanize.Count(s.Lag)
 	}
-	text += fmt.Sprintf(", errors %s, dropped %s", formatCount(s.Errors), formatCount(s.Dropped)) + figures
+	text += fmt.Sprintf(", errors %s, dropped %s", humanize.Count(s.Errors), humanize.Count(s.Dropped)) + figures
 	if s.Violations > 0 {
-		text += ", INVARIANT VIOLATIONS " + formatCount(s.Violations)
+		text += ", INVARIANT VIOLATIONS " + humanize.Count(s.Violations)
 	}
 	if s.Fault != "" {
 		text += ", fault: " + s.Fault
@@ -141,7 +142,7 @@ func latency(d time.Duration) string {
 	if d == 0 {
 		return "-"
 	}
-	return FormatLatency(int64(d))
+	return humanize.Latency(int64(d))
 }
 
 func where(s Snapshot) string {
@@ -173,25 +174,25 @@ func (p *Progress) lines(s Snapshot) []string {
 		return append([]string{
 			head,
 			p.bar(s),
-			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), formatCount(s.Lag)),
+			fmt.Sprintf("  consumed %s  lag %s", FormatRate(s.Consumed), humanize.Count(s.Lag)),
 		}, p.figureLines(s)...)
 	}
 	lines := []string{
 		head,
 		p.bar(s),
 		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.achieved(s)),
-		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), formatCount(s.InFlight)),
+		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), humanize.Count(s.InFlight)),
 	}
 	if s.Reads {
 		lines[2] += "  consumed " + FormatRate(s.Consumed)
-		lines[3] += "  lag " + formatCount(s.Lag)
+		lines[3] += "  lag " + humanize.Count(s.Lag)
 	}
-	errors := fmt.Sprintf("  errors %s  dropped %s", formatCount(s.Errors), formatCount(s.Dropped))
+	errors := fmt.Sprintf("  errors %s  dropped %s", humanize.Count(s.Errors), humanize.Count(s.Dropped))
 	if s.Errors+s.Dropped > 0 {
 		errors = p.paint.bad(errors)
 	}
 	if s.Violations > 0 {
-		errors += p.paint.bad("  invariant violations " + formatCount(s.Violations))
+		errors += p.paint.bad("  invariant violations " + humanize.Count(s.Violations))
 	}
 	lines = append(append(lines, errors), p.figureLines(s)...)
 	if s.Fault != "" {

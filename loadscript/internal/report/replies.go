@@ -1,6 +1,10 @@
 package report
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/streambus/streambus/internal/humanize"
+)
 
 // Replies counts the outcomes of a scenario's requests, warm-up included. A request counts once for each replies(…).
 type Replies struct {
@@ -28,19 +32,19 @@ func (s *Scenario) checksReplies() bool {
 }
 
 func (r *Replies) summary(checked bool) string {
-	text := fmt.Sprintf("%s missing, %s repeated, %s unmatched", formatCount(r.Missing), formatCount(r.Repeated), formatCount(r.Unmatched))
+	text := fmt.Sprintf("%s missing, %s repeated, %s unmatched", humanize.Count(r.Missing), humanize.Count(r.Repeated), humanize.Count(r.Unmatched))
 	if checked {
-		text += ", " + formatCount(r.Wrong) + " wrong"
+		text += ", " + humanize.Count(r.Wrong) + " wrong"
 	} else {
 		text += ", content not checked"
 	}
 	if len(r.Topics) > 1 {
 		separator := "; "
 		for _, t := range r.Topics {
-			text, separator = text+separator+formatCount(t.Replies)+" in "+t.Topic, ", "
+			text, separator = text+separator+humanize.Count(t.Replies)+" in "+t.Topic, ", "
 		}
 	} else if r.Filtered > 0 {
-		text += "; " + formatCount(r.Filtered) + " needed no reply"
+		text += "; " + humanize.Count(r.Filtered) + " needed no reply"
 	}
 	return text
 }

@@ -270,20 +270,6 @@ func TestFewSamplesAreNotShown(t *testing.T) { // R3
 	}
 }
 
-func TestFormats(t *testing.T) {
-	for ns, want := range map[int64]string{0: "0 ns", 999: "999 ns", 1000: "1.00 µs", 99_940: "99.9 µs",
-		99_960: "100 µs", 4_210_000: "4.21 ms", 1_900_000_000: "1.90 s", 60_000_000_000: "60.0 s"} {
-		if got := FormatLatency(ns); got != want {
-			t.Errorf("FormatLatency(%d) = %q, want %q", ns, got, want)
-		}
-	}
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1 << 20: "1.0 MiB", 162 << 20: "162 MiB", 5 << 40: "5.0 TiB"} {
-		if got := formatBytes(n); got != want {
-			t.Errorf("formatBytes(%d) = %q, want %q", n, got, want)
-		}
-	}
-}
-
 func snapshot(elapsed time.Duration, stage string) Snapshot {
 	return Snapshot{
 		Scenario: "spike", Count: 2, Phase: "running", Stage: stage, Elapsed: elapsed, Total: time.Minute, Offered: 1000, Achieved: 998,

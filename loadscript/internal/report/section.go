@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -137,7 +138,7 @@ func newSection(i int, s *Scenario, n int) section {
 		row := stageRow{
 			Name: st.Name, Length: plan.FormatDuration(st.length()),
 			Offered: s.stageRate(&st, st.OfferedRate), Achieved: s.stageRate(&st, st.AckedRate),
-			Consumed: s.stageRate(&st, st.ConsumeRate), Errors: formatCount(st.Errors),
+			Consumed: s.stageRate(&st, st.ConsumeRate), Errors: humanize.Count(st.Errors),
 		}
 		if produce != nil {
 			row.Cells = cells(produce.stage(j))
@@ -169,9 +170,9 @@ func cells(l *Latency) (list []cell) {
 		case !hist.Enough(l.Count, c.q):
 			need := int64(math.Ceil(10/(1-c.q) - 1e-6))
 			list = append(list, cell{l.quantile(i),
-				fmt.Sprintf("%s samples; a reliable %s needs %s", formatCount(l.Count), c.name, formatCount(need)), true})
+				fmt.Sprintf("%s samples; a reliable %s needs %s", humanize.Count(l.Count), c.name, humanize.Count(need)), true})
 		default:
-			list = append(list, cell{l.quantile(i), fmt.Sprintf("%s samples", formatCount(l.Count)), false})
+			list = append(list, cell{l.quantile(i), fmt.Sprintf("%s samples", humanize.Count(l.Count)), false})
 		}
 	}
 	return list
@@ -186,7 +187,7 @@ func cards(s *Scenario) []card {
 	if s.consumerOnly() {
 		var list []card
 		if len(s.Config.Consume) > 0 {
-			list = []card{{"Records", formatCount(t.Delivered), "read", ""},
+			list = []card{{"Records", humanize.Count(t.Delivered), "read", ""},
 				{"Mean rate", FormatRate(t.ConsumeRate), "over the whole run, idle time included", ""}}
 		}
 		if !s.aboutLag() {
@@ -204,9 +205,9 @@ func cards(s *Scenario) []card {
 			list = append(list, c)
 		}
 	}
-	list = append(list, card{"Records", formatCount(t.Acked), formatBytes(t.Bytes) + " of values; " + s.outcome(), ""})
+	list = append(list, card{"Records", humanize.Count(t.Acked), humanize.ShortBytes(t.Bytes) + " of values; " + s.outcome(), ""})
 	list = append(list, violationsCard(s))
-	c := card{"Errors", formatCount(t.Failed + t.Unknown), formatCount(t.Dropped) + " dropped", "good"}
+	c := card{"Errors", humanize.Count(t.Failed + t.Unknown), humanize.Count(t.Dropped) + " dropped", "good"}
 	if t.Failed+t.Unknown+t.Dropped > 0 {
 		c.Class = "bad"
 	} else if t.Unconfirmed > 0 {
@@ -281,9 +282,9 @@ func recoveryCard(s *Scenario) (card, bool) {
 // formatUnavailable formats the longest Silence. Zero means that none was long enough to be listed.
 func formatUnavailable(ns int64) string {
 	if ns == 0 {
-		return "< " + FormatLatency(int64(MinSilence))
+		return "< " + humanize.Latency(int64(MinSilence))
 	}
-	return FormatLatency(ns)
+	return humanize.Latency(ns)
 }
 
 // formatRecovery formats a recovery time. Zero means recovery by the end of the fault, not that the fault had no
@@ -292,13 +293,13 @@ func formatRecovery(ns int64) string {
 	if ns == 0 {
 		return "immediate"
 	}
-	return FormatLatency(ns)
+	return humanize.Latency(ns)
 }
 
 func recoveries(s *Scenario) (list []recoveryRow) {
 	for _, r := range s.Recoveries {
 		row := recoveryRow{
-			Fault: r.Fault, Target: r.Target, At: clock(time.Duration(r.BeginNs)), Lasted: FormatLatency(r.EndNs - r.BeginNs),
+			Fault: r.Fault, Target: r.Target, At: clock(time.Duration(r.BeginNs)), Lasted: humanize.Latency(r.EndNs - r.BeginNs),
 			Unavailable: formatUnavailable(r.UnavailableNs), Recovery: formatRecovery(r.RecoveryNs), Detail: r.Detail, Class: "ok",
 		}
 		if r.EndNs == 0 {
@@ -308,7 +309,7 @@ func recoveries(s *Scenario) (list []recoveryRow) {
 		case r.Unknown != "":
 			row.Recovery, row.Class = "unknown: "+r.Unknown, "warn"
 		case !known:
-			row.Recovery, row.Class = "not recovered before the next "+s.disruption()+", "+FormatLatency(took)+" later", "warn"
+			row.Recovery, row.Class = "not recovered before the next "+s.disruption()+", "+humanize.Latency(took)+" later", "warn"
 		case took < 0 && s.Partial:
 			row.Recovery, row.Class = "not yet", "warn"
 		case took < 0:
@@ -339,12 +340,12 @@ func events(s *Scenario) (list []eventRow) {
 		if e.Kind == "stage" || e.Kind == "phase" {
 			continue // the plots show them
 		}
-		row := eventRow{At: FormatLatency(e.TNs), Kind: e.Kind, Name: e.Name, Detail: e.Detail, Class: "info"}
+		row := eventRow{At: humanize.Latency(e.TNs), Kind: e.Kind, Name: e.Name, Detail: e.Detail, Class: "info"}
 		if e.Target != "" {
 			row.Name += " → " + e.Target
 		}
 		if e.EndNs > e.TNs {
-			row.Detail = strings.TrimSuffix("for "+FormatLatency(e.EndNs-e.TNs)+", "+e.Detail, ", ")
+			row.Detail = strings.TrimSuffix("for "+humanize.Latency(e.EndNs-e.TNs)+", "+e.Detail, ", ")
 		}
 		if e.Error != "" {
 			row.Detail, row.Class = e.Error, "bad"
@@ -353,7 +354,7 @@ func events(s *Scenario) (list []eventRow) {
 			row.Class = "bad"
 		}
 		if len(list) == maxEventRows {
-			return append(list, eventRow{Name: formatCount(int64(len(s.Events)-maxEventRows)) + " more are in events.jsonl", Class: "info"})
+			return append(list, eventRow{Name: humanize.Count(int64(len(s.Events)-maxEventRows)) + " more are in events.jsonl", Class: "info"})
 		}
 		list = append(list, row)
 	}
@@ -376,10 +377,10 @@ func planRows(s *Scenario) [][2]string {
 	}
 	add("Drain", "at most "+plan.FormatDuration(c.Drain))
 	if n := s.Totals.ProbeRecords; n > 0 {
-		add("Probe records", formatCount(n)+" "+probeRecordsNote)
+		add("Probe records", humanize.Count(n)+" "+probeRecordsNote)
 	}
 	if c.MaxInFlight > 0 {
-		add("In flight", "at most "+formatCount(int64(c.MaxInFlight)))
+		add("In flight", "at most "+humanize.Count(int64(c.MaxInFlight)))
 	}
 	seen := map[string]bool{}
 	topic := func(t plan.Topic) {

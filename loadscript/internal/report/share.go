@@ -3,18 +3,19 @@ package report
 import (
 	"fmt"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 )
 
 // shareOutcomes says how a share group's records were finished.
 func shareOutcomes(v *ledger.ShareVerdict) string {
-	s := fmt.Sprintf("%s accepted, %s rejected, %s at the delivery limit", formatCount(v.Accepted), formatCount(v.Rejected),
-		formatCount(v.Exhausted))
+	s := fmt.Sprintf("%s accepted, %s rejected, %s at the delivery limit", humanize.Count(v.Accepted), humanize.Count(v.Rejected),
+		humanize.Count(v.Exhausted))
 	if v.Unconfirmed > 0 {
-		s += ", " + formatCount(v.Unconfirmed) + " unconfirmed"
+		s += ", " + humanize.Count(v.Unconfirmed) + " unconfirmed"
 	}
 	if v.DeadLetters > 0 {
-		s += "; " + formatCount(v.DeadLetters) + " dead-lettered"
+		s += "; " + humanize.Count(v.DeadLetters) + " dead-lettered"
 	}
 	return s
 }
@@ -22,15 +23,15 @@ func shareOutcomes(v *ledger.ShareVerdict) string {
 // shareRedeliveries puts a share group's redeliveries in proportion.
 func shareRedeliveries(v *ledger.ShareVerdict) string {
 	return fmt.Sprintf("%.1f%% of %s deliveries; member crashes: %s", 100*float64(v.Redeliveries)/float64(max(v.Deliveries, 1)),
-		formatCount(v.Deliveries), formatCount(v.Crashes))
+		humanize.Count(v.Deliveries), humanize.Count(v.Crashes))
 }
 
 // shareRows returns the summary's rows about the share groups.
 func shareRows(s *Scenario) (rows [][]string) {
 	for i := range s.ShareGroups {
 		v := &s.ShareGroups[i]
-		rows = append(rows, []string{"finished", formatCount(v.Finished()), "by " + v.Group + ": " + shareOutcomes(v)},
-			[]string{"redelivered", formatCount(v.Redeliveries), shareRedeliveries(v)})
+		rows = append(rows, []string{"finished", humanize.Count(v.Finished()), "by " + v.Group + ": " + shareOutcomes(v)},
+			[]string{"redelivered", humanize.Count(v.Redeliveries), shareRedeliveries(v)})
 	}
 	return rows
 }
@@ -46,8 +47,8 @@ func shareCards(s *Scenario) (list []card) {
 		if v.RedeliveredAcked > 0 {
 			redelivered = "bad"
 		}
-		list = append(list, card{"Finished by " + v.Group, formatCount(v.Finished()), shareOutcomes(v), finished},
-			card{"Redeliveries", formatCount(v.Redeliveries), shareRedeliveries(v), redelivered})
+		list = append(list, card{"Finished by " + v.Group, humanize.Count(v.Finished()), shareOutcomes(v), finished},
+			card{"Redeliveries", humanize.Count(v.Redeliveries), shareRedeliveries(v), redelivered})
 	}
 	return list
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -105,7 +106,7 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 		t.wrap("  "+kind+" ", t.paint.dim(settings))
 	}
 	if more := len(s.Flows) - shownFlows; more > 0 {
-		t.wrap("  ", t.paint.dim(fmt.Sprintf("… and %s more flows", formatCount(int64(more)))))
+		t.wrap("  ", t.paint.dim(fmt.Sprintf("… and %s more flows", humanize.Count(int64(more)))))
 	}
 	if !s.Ran {
 		t.wrap("  ", t.paint.bad("did not run: "+s.Error))
@@ -142,15 +143,15 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 func (s *Scenario) outcome() string {
 	n := &s.Totals
 	if n.Unconfirmed == 0 {
-		return formatCount(n.Acked) + " acknowledged"
+		return humanize.Count(n.Acked) + " acknowledged"
 	}
 	var there int64
 	for i := range s.Ledger {
 		there += s.Ledger[i].UnknownSeen
 	}
-	sent := fmt.Sprintf("%s sent with acks=0, %s found in the log", formatCount(n.Unconfirmed), formatCount(there))
+	sent := fmt.Sprintf("%s sent with acks=0, %s found in the log", humanize.Count(n.Unconfirmed), humanize.Count(there))
 	if n.Acked > n.Unconfirmed {
-		return formatCount(n.Acked-n.Unconfirmed) + " acknowledged, " + sent
+		return humanize.Count(n.Acked-n.Unconfirmed) + " acknowledged, " + sent
 	}
 	return sent
 }
@@ -170,19 +171,19 @@ func (t *textWriter) totals(s *Scenario) {
 	n := &s.Totals
 	list := columns.Table{Indent: "  ", Right: []int{1}}
 	if !s.consumerOnly() {
-		list.Add("offered", FormatRate(n.OfferedRate), formatCount(n.Offered)+" records")
-		list.Add("achieved", FormatRate(n.AckedRate), s.outcome()+", "+formatBytes(n.Bytes)+" of values")
+		list.Add("offered", FormatRate(n.OfferedRate), humanize.Count(n.Offered)+" records")
+		list.Add("achieved", FormatRate(n.AckedRate), s.outcome()+", "+humanize.ShortBytes(n.Bytes)+" of values")
 	}
 	if len(s.Config.Consume) > 0 {
 		list.Add("consumed", FormatRate(n.ConsumeRate),
-			fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(s.peakLag())))
+			fmt.Sprintf("%s delivered, lag at most %s", humanize.Count(n.Delivered), humanize.Count(s.peakLag())))
 	}
 	if s.processes() {
-		list.Add("processed", FormatRate(n.ProcessRate), formatCount(n.Processed)+" committed")
+		list.Add("processed", FormatRate(n.ProcessRate), humanize.Count(n.Processed)+" committed")
 	}
 	list.Rows = append(list.Rows, shareRows(s)...)
 	if r := s.Replies; r != nil {
-		list.Add("answered", formatCount(r.Answered), r.summary(s.checksReplies()))
+		list.Add("answered", humanize.Count(r.Answered), r.summary(s.checksReplies()))
 	}
 	if !s.consumerOnly() {
 		list.Add("errors", plan.FormatPercent(n.ErrorsRate), n.errorKinds())
@@ -192,12 +193,12 @@ func (t *textWriter) totals(s *Scenario) {
 		if n.Pressed == 0 && s.Validity.GeneratorLimit != "" {
 			why = "loadscript fell too far behind"
 		}
-		list.Add("dropped", formatCount(n.Dropped), "never sent, because "+why)
+		list.Add("dropped", humanize.Count(n.Dropped), "never sent, because "+why)
 	}
 	if n.ProbeRecords > 0 {
-		list.Add("probes", formatCount(n.ProbeRecords), "extra records that tested the partitions beforehand")
+		list.Add("probes", humanize.Count(n.ProbeRecords), "extra records that tested the partitions beforehand")
 	}
-	switch took := FormatLatency(s.Drain.TookNs); {
+	switch took := humanize.Latency(s.Drain.TookNs); {
 	case s.Partial:
 	case !s.Drain.Converged:
 		list.Add("drain", took, "after the load, the clients had not caught up: "+s.Drain.Detail)
@@ -218,10 +219,10 @@ func (t *textWriter) totals(s *Scenario) {
 func (n *Totals) errorKinds() string {
 	var kinds []string
 	if n.Failed > 0 {
-		kinds = append(kinds, formatCount(n.Failed)+" failed")
+		kinds = append(kinds, humanize.Count(n.Failed)+" failed")
 	}
 	if n.Unknown > 0 {
-		kinds = append(kinds, formatCount(n.Unknown)+" unacknowledged, but possibly written")
+		kinds = append(kinds, humanize.Count(n.Unknown)+" unacknowledged, but possibly written")
 	}
 	return strings.Join(kinds, "; ")
 }
@@ -259,9 +260,9 @@ func (l *Latency) cell(i int) string {
 func (l *Latency) quantile(i int) string {
 	c := quantileColumns[i]
 	if hist.ClampedAt(l.Count, l.Clamped, c.q) {
-		return "≥ " + FormatLatency(c.of(l))
+		return "≥ " + humanize.Latency(c.of(l))
 	}
-	return FormatLatency(c.of(l))
+	return humanize.Latency(c.of(l))
 }
 
 func quantileRow(name string, l *Latency) []string {
@@ -303,7 +304,7 @@ func (t *textWriter) stages(s *Scenario) {
 		if far != nil {
 			e = far.stage(i)
 		}
-		rows = append(rows, append(row, p.cell(columnP50), p.cell(columnP99), p.cell(columnMax), e.cell(columnP99), formatCount(st.Errors)))
+		rows = append(rows, append(row, p.cell(columnP50), p.cell(columnP99), p.cell(columnMax), e.cell(columnP99), humanize.Count(st.Errors)))
 	}
 	if !slices.ContainsFunc(s.Stages, func(st Stage) bool { return st.Errors > 0 }) {
 		rows = withoutColumn(rows, "errors")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/golden"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -16,7 +17,7 @@ func passingRun() *Results {
 	r := realisticRun(60, 1)
 	s := &r.Scenarios[0]
 	s.Recoveries, s.Trends, s.Thresholds = nil, nil, s.Thresholds[1:]
-	for i, detail := range []string{formatCount(s.Totals.Acked) + " acknowledged, 0 lost", "0 duplicates", "0 out of order", "0 corrupt"} {
+	for i, detail := range []string{humanize.Count(s.Totals.Acked) + " acknowledged, 0 lost", "0 duplicates", "0 out of order", "0 corrupt"} {
 		s.Invariants[i].Detail = detail
 	}
 	return r

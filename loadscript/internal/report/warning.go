@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	preflight "github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -90,7 +91,7 @@ func violationsCard(s *Scenario) card {
 		count += v.Count
 		switch {
 		case v.Count > 0:
-			found = append(found, formatCount(v.Count)+" "+cmp.Or(v.Violation(), "of "+v.Name))
+			found = append(found, humanize.Count(v.Count)+" "+cmp.Or(v.Violation(), "of "+v.Name))
 		case s.Unchecked(v) && (v.Judged || v.Violation() != ""):
 			unchecked = append(unchecked, cmp.Or(v.Violation(), v.Name))
 		}
@@ -101,7 +102,7 @@ func violationsCard(s *Scenario) card {
 	const name, all = "Invariant violations", "lost, duplicated, reordered, corrupted"
 	switch {
 	case count > 0:
-		return card{name, formatCount(count), strings.Join(found, ", "), class}
+		return card{name, humanize.Count(count), strings.Join(found, ", "), class}
 	case len(unchecked) > 0 || len(s.Invariants) == 0:
 		return card{name, "unknown", "not checked: " + cmp.Or(strings.Join(unchecked, ", "), all), class}
 	}
@@ -113,5 +114,5 @@ func (s section) Violations(invariant string, count int64) string {
 	if count == 0 && slices.ContainsFunc(s.Invariants, func(v Invariant) bool { return v.Name == invariant && s.Unchecked(&v) }) {
 		return "not checked"
 	}
-	return formatCount(count)
+	return humanize.Count(count)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -29,8 +30,8 @@ func wireCards(s *Scenario) (list []card) {
 	traffic := func(name string, bytes, records int64, rate float64) {
 		if bytes > 0 && records > 0 {
 			perRecord := float64(bytes) / float64(records)
-			note := formatBytes(bytes) + " on the wire, " + formatBytes(int64(perRecord)) + " per record"
-			list = append(list, card{name, formatBytes(int64(perRecord*rate)) + "/s", note, ""})
+			note := humanize.ShortBytes(bytes) + " on the wire, " + humanize.ShortBytes(int64(perRecord)) + " per record"
+			list = append(list, card{name, humanize.ShortBytes(int64(perRecord*rate)) + "/s", note, ""})
 		}
 	}
 	traffic("Sent", w.ProduceBytes, s.Totals.Acked, s.Totals.AckedRate)
@@ -38,11 +39,11 @@ func wireCards(s *Scenario) (list []card) {
 	if w.Batches == 0 || w.CompressedBytes == 0 {
 		return list
 	}
-	list = append(list, card{"Batches", formatBytes(w.UncompressedBytes / w.Batches),
-		fmt.Sprintf("mean, with %.1f records; largest %s", float64(s.Totals.Handed)/float64(w.Batches), formatBytes(w.MaxBatchBytes)), ""})
+	list = append(list, card{"Batches", humanize.ShortBytes(w.UncompressedBytes / w.Batches),
+		fmt.Sprintf("mean, with %.1f records; largest %s", float64(s.Totals.Handed)/float64(w.Batches), humanize.ShortBytes(w.MaxBatchBytes)), ""})
 	if slices.ContainsFunc(s.Config.Produce, func(f plan.Produce) bool { return f.Compression != "none" }) {
 		list = append(list, card{"Compression", fmt.Sprintf("%.2fx", float64(w.UncompressedBytes)/float64(w.CompressedBytes)),
-			formatBytes(w.UncompressedBytes) + " of records became " + formatBytes(w.CompressedBytes), ""})
+			humanize.ShortBytes(w.UncompressedBytes) + " of records became " + humanize.ShortBytes(w.CompressedBytes), ""})
 	}
 	return list
 }

@@ -7,6 +7,7 @@ import (
 
 	"go.starlark.net/starlark"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script/threshold"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
@@ -75,7 +76,7 @@ func stepsOf(c *call, prefix string) []stage {
 	}
 	n := math.Ceil(math.Abs(to.PerSecond-from.PerSecond)/step.PerSecond-1e-9) + 1
 	if n > maxSteps {
-		c.reject("step", fmt.Sprintf("makes %s steps, at most %d are allowed", plan.FormatCount(int64(n)), maxSteps), "", c.table.Example)
+		c.reject("step", fmt.Sprintf("makes %s steps, at most %d are allowed", humanize.Count(int64(n)), maxSteps), "", c.table.Example)
 		return nil
 	}
 	sign := 1.0

@@ -12,6 +12,7 @@ import (
 	"go.starlark.net/starlark"
 	"go.starlark.net/syntax"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
@@ -418,7 +419,7 @@ func explainEval(d *Diagnostic, msg string, steps uint64) {
 	}
 	switch {
 	case strings.HasPrefix(msg, "Starlark computation cancelled: too many steps"):
-		d.Message = fmt.Sprintf("the script exceeded the limit of %s steps: a loop runs too long", plan.FormatCount(int64(steps)))
+		d.Message = fmt.Sprintf("the script exceeded the limit of %s steps: a loop runs too long", humanize.Count(int64(steps)))
 		d.Example = "a script only describes the load; the engine makes the records"
 	case strings.HasPrefix(msg, "Starlark computation cancelled: "):
 		d.Message = strings.TrimPrefix(msg, "Starlark computation cancelled: ")

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/saved"
 )
 
@@ -63,7 +63,7 @@ func (h scriptDir) samples(how saved.Layout, allowDir bool) (pool [][]byte, note
 	case len(pool) == 0:
 		return nil, nil, errors.New("is empty")
 	case len(pool) > maxPool:
-		return nil, nil, fmt.Errorf("%w %s lines", saved.ErrTooLarge, plan.FormatCount(maxPool))
+		return nil, nil, fmt.Errorf("%w %s lines", saved.ErrTooLarge, humanize.Count(maxPool))
 	}
 	return pool, notes, nil
 }
@@ -80,7 +80,7 @@ func (h scriptDir) readDir(name string) (pool [][]byte, err error) {
 			continue
 		}
 		if st, err := e.Info(); err == nil && st.Size() > int64(maxPoolBytes-sum) || len(pool) == maxPool {
-			return nil, fmt.Errorf("the directory exceeds 64MiB or %s files", plan.FormatCount(maxPool))
+			return nil, fmt.Errorf("the directory exceeds 64MiB or %s files", humanize.Count(maxPool))
 		}
 		text, err := fs.ReadFile(dataFS(h), name+"/"+e.Name())
 		if err != nil {

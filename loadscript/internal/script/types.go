@@ -10,6 +10,7 @@ import (
 
 	"go.starlark.net/starlark"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/threshold"
@@ -139,7 +140,7 @@ const wantWeight = `a number such as 70, or "70%"`
 
 // intRange is the type of an integer in [lo, hi]; it unpacks to an int.
 func intRange(lo, hi int) *argType {
-	want := fmt.Sprintf("a whole number from %d to %s", lo, plan.FormatCount(int64(hi)))
+	want := fmt.Sprintf("a whole number from %d to %s", lo, humanize.Count(int64(hi)))
 	if hi == math.MaxInt32 {
 		want = fmt.Sprintf("a whole number, at least %d", lo)
 	}

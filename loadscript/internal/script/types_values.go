@@ -11,6 +11,7 @@ import (
 	"go.starlark.net/lib/json"
 	"go.starlark.net/starlark"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -101,7 +102,7 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 		}
 		t.nodes = maxTreeNodes + 1
 		return t.reject(fmt.Sprintf("is too large: at most %s nodes and %d levels are allowed",
-			plan.FormatCount(maxTreeNodes), maxTreeDepth))
+			humanize.Count(maxTreeNodes), maxTreeDepth))
 	}
 	switch v := v.(type) {
 	case broken:

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // IdleContext is a context that expires after a period without progress. Preparation has no fixed deadline, because its
@@ -59,7 +59,7 @@ func (p *IdleContext) Progress(done, of int, what string) {
 	defer p.mu.Unlock()
 	if now := time.Now(); now.Sub(p.shown) >= time.Second {
 		p.shown = now
-		p.show(fmt.Sprintf("%s of %s %s", plan.FormatCount(int64(done)), plan.FormatCount(int64(of)), what), now.Sub(p.begun))
+		p.show(fmt.Sprintf("%s of %s %s", humanize.Count(int64(done)), humanize.Count(int64(of)), what), now.Sub(p.begun))
 	}
 }
 

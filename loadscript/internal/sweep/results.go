@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -80,9 +81,9 @@ func (s *Sweep) row(p *point) row {
 }
 
 func showLatency(s compare.Summary) string {
-	shown := report.FormatLatency(int64(s.Median))
+	shown := humanize.Latency(int64(s.Median))
 	if s.Lo != nil {
-		shown += fmt.Sprintf(" (%s to %s)", report.FormatLatency(int64(*s.Lo)), report.FormatLatency(int64(*s.Hi)))
+		shown += fmt.Sprintf(" (%s to %s)", humanize.Latency(int64(*s.Lo)), humanize.Latency(int64(*s.Hi)))
 	}
 	return shown
 }

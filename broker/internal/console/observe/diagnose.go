@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // Cause is why a group lags.
@@ -159,14 +159,14 @@ func rebalancing(g *Group) *Diagnosis {
 	// A storm may be so fast that the history holds only its last seconds.
 	case events >= stormRebalances && last.Age < stormWindow/2, total == maxRebalances && last.Age < stormGap:
 		return &Diagnosis{Cause: Rebalancing, Problem: true,
-			Text: fmt.Sprintf("The group has rebalanced %d times in %s, most recently because %s.", total, duration(stormWindow), last.Reason),
+			Text: fmt.Sprintf("The group has rebalanced %d times in %s, most recently because %s.", total, humanize.Duration(stormWindow), last.Reason),
 			Advice: "Look for consumers that restart, or that exceed max.poll.interval.ms or session.timeout.ms. " +
 				"With group.instance.id, a restart causes no rebalance."}
 	case settled:
 		return nil
 	case last.Age >= stuckAfter:
 		return &Diagnosis{Cause: Rebalancing, Problem: true,
-			Text:   fmt.Sprintf("The group has been rebalancing for %s, because %s.", duration(last.Age), last.Reason),
+			Text:   fmt.Sprintf("The group has been rebalancing for %s, because %s.", humanize.Duration(last.Age), last.Reason),
 			Advice: "The rebalance waits until every member has polled. Look for one that is still processing records."}
 	}
 	return &Diagnosis{Cause: Rebalancing, Text: fmt.Sprintf("The group is rebalancing because %s.", last.Reason)}
@@ -202,7 +202,7 @@ func openTransaction(g *Group) *Diagnosis {
 	}
 	return &Diagnosis{Cause: OpenTransaction, Problem: true, Record: p.record(),
 		Text: fmt.Sprintf("Partition %s%s is blocked at offset %d by a transaction that has been open for %s.",
-			p.name(), others(n), p.Stable, duration(p.Behind)),
+			p.name(), others(n), p.Stable, humanize.Duration(p.Behind)),
 		Advice: "Consumers with read_committed wait until its producer commits or aborts, or transaction.timeout.ms passes."}
 }
 
@@ -212,7 +212,7 @@ func throttled(g *Group) *Diagnosis {
 		return nil
 	}
 	return &Diagnosis{Cause: Throttled, Problem: true,
-		Text:   fmt.Sprintf("A fetch quota throttles %s, which is %s behind on partition %s.", g.owner(p), duration(p.Behind), p.name()),
+		Text:   fmt.Sprintf("A fetch quota throttles %s, which is %s behind on partition %s.", g.owner(p), humanize.Duration(p.Behind), p.name()),
 		Advice: "Raise consumer_byte_rate for its user or client ID."}
 }
 
@@ -249,15 +249,15 @@ func trend(g *Group) Diagnosis {
 	case p == nil:
 		return Diagnosis{Cause: UpToDate, Text: "The group has consumed every record."}
 	case p.Behind < stuckAfter:
-		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", duration(p.Behind))}
+		return Diagnosis{Cause: UpToDate, Text: fmt.Sprintf("The group is keeping up: its oldest uncommitted record is %s old.", humanize.Duration(p.Behind))}
 	// A short period may fall between two commits, and a longer one may include time without these members.
 	case g.Period < 3*Interval, !g.Share && (g.Out <= g.In && g.Period < stuckAfter || g.sinceRebalance() < g.Period):
 		return Diagnosis{Cause: Lagging, Record: p.record(),
-			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", duration(p.Behind))}
+			Text: fmt.Sprintf("The group is %s behind; its rate is still being measured.", humanize.Duration(p.Behind))}
 	case g.Out > g.In:
 		left := time.Duration(min(float64(g.Lag)/(g.Out-g.In), 1e9) * float64(time.Second))
 		return Diagnosis{Cause: CatchingUp,
-			Text: fmt.Sprintf("The group is %s behind and will catch up in about %s.", duration(p.Behind), duration(left))}
+			Text: fmt.Sprintf("The group is %s behind and will catch up in about %s.", humanize.Duration(p.Behind), humanize.Duration(left))}
 	}
 	advice := "Add members, or make them process faster."
 	if _, n := g.worst(g.Active); len(g.Members) >= n && !g.Share {
@@ -265,7 +265,7 @@ func trend(g *Group) Diagnosis {
 	}
 	return Diagnosis{Cause: TooSlow, Problem: true, Advice: advice,
 		Text: fmt.Sprintf("The group is %s behind and is not catching up: it consumes %s a second while %s arrive.",
-			duration(p.Behind), records(int64(g.Out+0.5)), grouped(int64(g.In+0.5)))}
+			humanize.Duration(p.Behind), records(int64(g.Out+0.5)), humanize.Count(int64(g.In+0.5)))}
 }
 
 func others(n int) string {
@@ -279,29 +279,5 @@ func records(n int64) string {
 	if n == 1 {
 		return "1 record"
 	}
-	return grouped(n) + " records"
-}
-
-func grouped(n int64) string {
-	s := strconv.FormatInt(n, 10)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
-
-// duration formats d in its two largest units, as in 3m 10s.
-func duration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", max(d, 0).Milliseconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", d/time.Second)
-	case d < time.Hour:
-		return strings.Replace(fmt.Sprintf("%dm %ds", d/time.Minute, d%time.Minute/time.Second), " 0s", "", 1)
-	case d < day:
-		return strings.Replace(fmt.Sprintf("%dh %dm", d/time.Hour, d%time.Hour/time.Minute), " 0m", "", 1)
-	}
-	return strings.Replace(fmt.Sprintf("%dd %dh", d/day, d%day/time.Hour), " 0h", "", 1)
+	return humanize.Count(n) + " records"
 }

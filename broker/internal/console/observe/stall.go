@@ -3,6 +3,8 @@ package observe
 import (
 	"fmt"
 	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // A committed offset that stands still does not show that a consumer fails on a record. With default settings,
@@ -49,11 +51,11 @@ func stuck(g *Group) *Diagnosis {
 		switch {
 		case !settled || !g.Active(p) || !overdue(p) || a.backlog:
 		case a.moved < stuckAfter:
-			return "keeps up with its other partitions, but has left this one for " + duration(g.stalled(p))
+			return "keeps up with its other partitions, but has left this one for " + humanize.Duration(g.stalled(p))
 		case halted-a.committed >= stuckAfter && p.Offset >= 0:
-			return "has committed the same offset for " + duration(g.stalled(p))
+			return "has committed the same offset for " + humanize.Duration(g.stalled(p))
 		case halted >= maxPollInterval:
-			return "has not committed for " + duration(min(a.moved, a.committed))
+			return "has not committed for " + humanize.Duration(min(a.moved, a.committed))
 		}
 		return ""
 	}
@@ -79,7 +81,7 @@ func noProgress(g *Group) *Diagnosis {
 	}
 	return &Diagnosis{Cause: NoProgress, Record: p.record(),
 		Text: fmt.Sprintf("Records wait in partition %s%s, and %s has committed none for %s.",
-			p.name(), others(n), g.owner(p), duration(min(owners[p.Owner].moved, g.stalled(*p)))),
+			p.name(), others(n), g.owner(p), humanize.Duration(min(owners[p.Owner].moved, g.stalled(*p)))),
 		Advice: "It may be processing a large batch, committing rarely, or failing on a record. Its log tells which."}
 }
 

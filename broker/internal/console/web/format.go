@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
 )
 
 // unknown stands for a value that is missing, which is not the same as zero (W9).
@@ -24,16 +26,13 @@ func formatCount(v any) string {
 	if !known {
 		return unknown
 	}
-	digits := strconv.FormatFloat(f, 'f', 0, 64)
 	if x := reflect.ValueOf(v); x.CanInt() {
-		digits = strconv.FormatInt(x.Int(), 10)
-	} else if 0 < f && f < 10 {
+		return humanize.Count(x.Int())
+	}
+	if 0 < f && f < 10 {
 		return strconv.FormatFloat(math.Round(f*10)/10, 'f', -1, 64)
 	}
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
+	return humanize.Count(int64(math.RoundToEven(min(f, 1<<62))))
 }
 
 // formatBytes formats a size in decimal units, with up to three significant digits.
@@ -42,14 +41,7 @@ func formatBytes(v any) string {
 	if !known {
 		return unknown
 	}
-	units := []string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
-	for ; f >= 999.5 && len(units) > 1; units = units[1:] {
-		f /= 1000
-	}
-	if f >= 99.95 || units[0] == "B" {
-		return fmt.Sprintf("%.0f %s", f, units[0])
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") + " " + units[0]
+	return humanize.DecimalBytes(f)
 }
 
 // formatRate formats bytes per second.
@@ -62,13 +54,6 @@ func formatRate(v any) string {
 
 // formatDuration formats a duration with at most two units.
 func formatDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	two := func(large time.Duration, a string, small time.Duration, b string) string {
-		if d%large < small {
-			return fmt.Sprintf("%d%s", d/large, a)
-		}
-		return fmt.Sprintf("%d%s %d%s", d/large, a, d%large/small, b)
-	}
 	switch {
 	case d < 0:
 		return unknown
@@ -76,16 +61,8 @@ func formatDuration(d time.Duration) string {
 		return "0s"
 	case d < 10*time.Millisecond:
 		return fmt.Sprintf("%.1f ms", d.Seconds()*1000)
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", d/time.Second)
-	case d < time.Hour:
-		return two(time.Minute, "m", time.Second, "s")
-	case d < day:
-		return two(time.Hour, "h", time.Minute, "m")
 	}
-	return two(day, "d", time.Hour, "h")
+	return humanize.Duration(d)
 }
 
 // formatTime formats a time in UTC, and says so.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
 	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
 
@@ -34,7 +35,7 @@ func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Pro
 	if others+len(names[enginectl.UnconfirmedCopy]) == 0 {
 		return all
 	}
-	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", text.Bytes(bytes))}
+	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", humanize.Bytes(bytes))}
 	if pending := names[enginectl.PendingCopy]; len(pending) > 0 {
 		parts = append(parts, "the broker deletes "+text.Abridge(pending, 5, ", ")+" once the other replicas are in sync and verified")
 	}
