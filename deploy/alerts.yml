@@ -72,7 +72,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "the cluster of {{ $labels.instance }} is detached from its bucket: nothing is backed up, and the local disk fills"
-          do: "The controller's log says why. Find out which cluster should own the bucket; see docs/operations/tiered-storage.md."
+          do: "The controller's log says why. Find out which cluster should own the bucket; see docs/reference/recovery.md."
 
       - alert: StreamBusBucketObjectsMissing
         expr: streambus_bucket_missing_objects > 0
@@ -110,7 +110,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has corrupt records or an offline replica, which it does not serve"
-          do: "Its /readyz has the cause. For replica_needs_space, free disk space or reassign the partition; for files_exhausted, raise the limit. The broker repairs corrupt records from another replica or the bucket. If they persist, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/operations/backup-and-recovery.md."
+          do: "Its /readyz has the cause. For replica_needs_space, free disk space or reassign the partition; for files_exhausted, raise the limit. The broker repairs corrupt records from another replica or the bucket. If they persist, list them with streambus log verify --online DATA-DIR and restore them from a backup or their source; see docs/reference/recovery.md."
 
       - alert: StreamBusReplicasDiffer
         expr: streambus_partitions_divergent > 0
@@ -118,14 +118,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "In-sync replicas of partitions that {{ $labels.instance }} leads have different contents"
-          do: "No replica is replaced without a majority, or below min ISR. streambus cluster verify shows which differ; see docs/operations/backup-and-recovery.md."
+          do: "No replica is replaced without a majority, or below min ISR. streambus cluster verify shows which differ; see docs/reference/recovery.md."
 
       - alert: StreamBusLastCopySetAside
         expr: streambus_set_aside_last_copies > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has set aside the last copy of committed records, which the replicas lack"
-          do: "Its /readyz names the directory. Print the records with streambus log dump --values, produce them again if they are needed, and then delete it; see docs/operations/backup-and-recovery.md."
+          do: "Its /readyz names the directory. Print the records with streambus log dump --values, produce them again if they are needed, and then delete it; see docs/reference/recovery.md."
 
       - alert: StreamBusReplicasDiffered
         expr: increase(streambus_replica_verifications_total{result="differ"}[1h]) > 0

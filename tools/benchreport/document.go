@@ -147,8 +147,8 @@ func source(r result) string {
 	return fmt.Sprintf("[%s](../../bench/results/%s)", commit, r.file)
 }
 
-// method returns a link to a section of benchmarking.md.
-func method(anchor string) string { return "([method](../benchmarking.md#" + anchor + "))" }
+// method returns a link to a section of benchmark-method.md.
+func method(anchor string) string { return "([method](benchmark-method.md#" + anchor + "))" }
 
 // machines describes the distinct machines of the results.
 func machines(s set) string {

@@ -32,7 +32,7 @@ func hardwareRows(s set) (rows []tableRow) {
 
 func (d *doc) hardware() {
 	if rows := hardwareRows(d.results); len(rows) > 0 {
-		d.section(hardwareTitle, hardwareNote+" "+method("read-a-result")+".")
+		d.section(hardwareTitle, hardwareNote+" "+method("units")+".")
 		d.table(hardwareHeadings, rows)
 	}
 }

@@ -147,7 +147,7 @@ func (d *doc) kafka() {
 
 func volumeNote(rows []tableRow) string {
 	return fmt.Sprintf("The brokers use a simulated cloud volume, a %s %s. Without flushing, Kafka can exceed those limits for as long as "+
-		"the page cache absorbs the load.", rows[0].from.config["volume"], method("measure-on-a-network-volume"))
+		"the page cache absorbs the load.", rows[0].from.config["volume"], method("network-volumes"))
 }
 
 // comparison writes a table for each durability that has results, below a heading of that level.

@@ -163,7 +163,7 @@ func targetRows(checks []targetCheck) (rows []tableRow) {
 
 // specification writes the missed targets, and the others collapsed.
 func (d *doc) specification(required []targetCheck) {
-	d.section("Are the targets met?", tally(required, nil)+" The targets apply to the local disk "+method("check-the-targets")+".")
+	d.section("Are the targets met?", tally(required, nil)+" The targets apply to the local disk "+method("targets")+".")
 	d.table(targetHeadings, targetRows(withVerdict(required, targetMissed)))
 	for _, verdict := range []string{targetMet, notMeasured} {
 		if rows := targetRows(withVerdict(required, verdict)); len(rows) > 0 {

@@ -44,7 +44,7 @@ func TestClientConfigs(t *testing.T) {
 	}
 }
 
-// TestClientConfigsShortenRecovery pins the settings for which docs/operations/tuning.md gives measured gaps.
+// TestClientConfigsShortenRecovery pins the timeouts that docs/operations/tuning.md recommends.
 func TestClientConfigsShortenRecovery(t *testing.T) {
 	for kind, want := range map[string][]string{
 		"java": {"\nrequest.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=2000\n",

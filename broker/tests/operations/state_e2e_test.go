@@ -93,7 +93,7 @@ func startCoordinators(t *testing.T, p *harness.Process) *harness.RawConn {
 	return c
 }
 
-// The figures are what Apache Kafka 4.4 holds in the same memory (docs/operations/deploy.md).
+// The figures are what Apache Kafka 4.4 holds in the same memory (docs/reference/limits.md).
 func TestStateCapacity(t *testing.T) {
 	if !testenv.Nightly() {
 		t.Skip("set TEST_NIGHTLY=1")

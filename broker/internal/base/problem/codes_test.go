@@ -29,9 +29,9 @@ func TestManualListsTheCodes(t *testing.T) {
 	if declared := matches(`= "(\w+)"`, read("codes.go")); !slices.Equal(declared, Codes) {
 		t.Errorf("the constants are %v, but Codes has %v", declared, Codes)
 	}
-	tables := matches(`(?s)\| Reason \| Condition \|\n(.*?)\n\n`, read(filepath.Join(testenv.Root(), "docs/operations/monitoring.md")))
+	tables := matches(`(?s)\| Reason \| Condition \|\n(.*?)\n\n`, read(filepath.Join(testenv.Root(), "docs/reference/health.md")))
 	if len(tables) != 2 {
-		t.Fatalf("monitoring.md has %d tables of reasons", len(tables))
+		t.Fatalf("health.md has %d tables of reasons", len(tables))
 	}
 	for i, unready := range []bool{true, false} {
 		got := matches("`(\\w+)`", strings.Join(matches(`(?m)^\|([^|]*)\|`, tables[i]), ""))
@@ -39,7 +39,7 @@ func TestManualListsTheCodes(t *testing.T) {
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
-			t.Errorf("with unready %t, monitoring.md lists %v, want %v", unready, got, want)
+			t.Errorf("with unready %t, health.md lists %v, want %v", unready, got, want)
 		}
 	}
 }
