@@ -251,7 +251,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The autopilot cannot heal or balance the cluster"
-          do: "streambus cluster says why, and what to do. See docs/operations/cluster.md#autopilot."
+          do: "streambus cluster says why, and what to do. See docs/reference/autopilot.md#healing-and-balancing."
 
       - alert: StreamBusReassignmentStuck
         expr: streambus_partitions_reassigning > 0 and changes(streambus_partitions_reassigning[6h]) == 0
