@@ -412,7 +412,12 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 	r := w.coldRead(from, maxBytes)
 	if r.cursor != nil {
-		s = r.span()
+		end := r.reach(r.cursor.Ceiling, r.maxBytes)
+		if s = r.span(); s.size == 0 {
+			// Read the range front to back. spanInFile begins with small reads at both ends, which defeat the kernel's
+			// readahead. It also meets any error again.
+			_ = w.sums.CheckCold(w.floor, end)
+		}
 	}
 	if s.size == 0 {
 		s, err = w.spanInFile(from, maxBytes)

@@ -241,7 +241,7 @@ func (r *coldRead) find() (s selection, ok bool) {
 // one request ahead, and more for a reader that has kept going and has the disk to itself.
 func (r *coldRead) readAhead(s selection) {
 	c, size := r.cursor, s.hi-s.lo
-	if size < cold.MinStream {
+	if size < cold.MinStream || s.next >= r.w.end {
 		c.Close()
 		return
 	}

@@ -387,6 +387,36 @@ func TestColdReadMemoryIsBoundedAndReturned(t *testing.T) {
 	})
 }
 
+// Each read ends a little before its load does. Those loads together are larger than the memory.
+func TestReadersOfManyLogsLeaveMemoryForTheNextRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const logCount, batches, maxBytes = 24, 60, 200_000
+		o := coldOptions(disk.NewMem(), "/d")
+		o.ColdReadBytes = 4 << 20
+		e := mustOpen(t, o)
+		var logs []*coldLog
+		for i := range logCount {
+			logs = append(logs, newColdLog(t, e, fmt.Sprint("t-", i), LogOptions{}, slices.Repeat([]int{15_000}, batches)...))
+		}
+		const end = 2 * (batches - 5)
+		for from, next := batch.Offset(0), batch.Offset(0); from < end; from = next {
+			for _, c := range logs {
+				s, err := c.Read(from, end, maxBytes)
+				must(t, errors.Join(err, c.wrong(s, from, end, maxBytes)))
+				if s.Buffers() == nil {
+					t.Errorf("%s: the read from offset %d fell back to the page cache", c.name, from)
+				}
+				next = s.Next()
+				s.Release()
+			}
+		}
+		if synctest.Wait(); e.reader.Used() != 0 {
+			t.Errorf("readers that have caught up hold %d bytes", e.reader.Used())
+		}
+		must(t, e.Close())
+	})
+}
+
 // A read that is in flight or ahead must not serve removed batches to a later request, or blame the disk for them.
 func TestColdReadDuringTruncation(t *testing.T) {
 	for name, high := range map[string]batch.Offset{"in place": 0, "in a copy": 20} {

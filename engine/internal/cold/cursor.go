@@ -94,7 +94,7 @@ func (c *Cursor) join(pos int64) bool {
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
 	for _, l := range c.file.loads {
-		if l.has(pos) && l.cursors > 0 && !l.failed { // without a Cursor its pieces are skipped
+		if l.has(pos) && l.cursors > 0 && !l.failed && !c.r.wasteful(l, pos) { // without a Cursor its pieces are skipped
 			l.cursors++
 			c.loads = append(c.loads, l)
 			return true
@@ -186,7 +186,7 @@ func (c *Cursor) Share(lo, hi int64) *Cursor {
 	return other
 }
 
-// Advance releases the loads below pos.
+// Advance releases the loads below pos. It also releases the last load if that is wasteful to keep.
 func (c *Cursor) Advance(pos int64) {
 	n := 0
 	for n < len(c.loads) && c.loads[n].Hi <= pos {
@@ -194,7 +194,17 @@ func (c *Cursor) Advance(pos int64) {
 	}
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
+	if n == len(c.loads)-1 && c.r.wasteful(c.loads[n], pos) {
+		n++
+	}
 	c.release(n)
+}
+
+// wasteful reports whether a reader at pos should read the rest of a load again rather than hold all of it. A response
+// seldom ends where its load does, so a consumer of hundreds of partitions would otherwise fill the memory with bytes that
+// it has received. The caller holds mu.
+func (r *Reader) wasteful(l *load, pos int64) bool {
+	return r.used > Ahead.share(r.o.Bytes) && l.Hi-pos < pos-l.Lo
 }
 
 // Close releases all loads. The Cursor may then load any range again.
