@@ -94,7 +94,8 @@ func (c *Cluster) Resume(ctx context.Context, addr string) error {
 		return err
 	}
 	p := n.process()
-	if err = p.freeze(ctx, false); !p.Running() {
+	err = p.freeze(ctx, false)
+	if !p.Running() {
 		return nil
 	}
 	return err

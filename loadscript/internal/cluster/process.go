@@ -84,17 +84,16 @@ func (p *process) freeze(ctx context.Context, stop bool) error {
 	p.Signal(sig)
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
-	err := p.Await(ctx, func() error {
-		proc, err := procfs.NewProc(p.Pid())
-		if err != nil {
+	proc, err := procfs.NewProc(p.Pid())
+	if err == nil {
+		err = p.Await(ctx, func() error {
+			stat, err := proc.Stat()
+			if err == nil && (stat.State == "T") != stop {
+				return fmt.Errorf("it is in state %s", stat.State)
+			}
 			return err
-		}
-		stat, err := proc.Stat()
-		if err == nil && (stat.State == "T") != stop {
-			return fmt.Errorf("it is in state %s", stat.State)
-		}
-		return err
-	})
+		})
+	}
 	if err != nil {
 		return fmt.Errorf("cluster: process %d did not %s: %w", p.Pid(), verb, err)
 	}
