@@ -52,7 +52,7 @@ func exitCode(err error) int {
 	var e startupError
 	switch {
 	case errors.As(err, &e):
-		return e.code
+		return exitOf(e.err)
 	case errors.Is(err, config.ErrInvalid), errors.Is(err, broker.ErrPlaintext):
 		return exitConfig
 	case errors.Is(err, engine.ErrLocked):

@@ -53,9 +53,8 @@ func (n *node) reap() error {
 
 // startupError reports a node that exited before it was ready. This process exits with the same code.
 type startupError struct {
-	id   int
-	err  error
-	code int
+	id  int
+	err error
 }
 
 func (e startupError) Error() string {
@@ -113,7 +112,7 @@ func (l *supervisor) run(ctx context.Context) (err error) {
 		case n := <-l.exited:
 			err := n.reap()
 			if !n.wasReady {
-				return startupError{n.id, err, exitOf(err)}
+				return startupError{n.id, err}
 			}
 			l.log.Warn("broker exited; restarting it while the others keep running", "node", n.id, "err", err, "in", restartDelay)
 			time.AfterFunc(restartDelay, func() { back <- n })
