@@ -84,10 +84,10 @@ benchmark-degraded: build ## acks=all latency beside a slow disk and beside a ca
 		-args -degraded $(if $(OTHER),-degraded.other="$(abspath $(OTHER))")
 
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
-FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(2)' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
+FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(or $(value BENCH),$(2))' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
 
 .PHONY: benchmark-features
-benchmark-features: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier ## the five suites below; COUNT=3 RECORD=1
+benchmark-features: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier ## the five suites below, each of which takes BENCH=regexp; COUNT=3 RECORD=1
 benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier: COUNT ?= 3
 
 .PHONY: benchmark-brokertest benchmark-console benchmark-queues benchmark-schemas benchmark-tier
