@@ -311,12 +311,13 @@ lint-js: ## type-check the JavaScript against its JSDoc types with tsc; needs .c
 lint-workflows: ## check .github/workflows with actionlint
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
-# apidiff exits 0 whatever it finds. It skips internal packages.
+# apidiff exits 0 whatever it finds. It skips internal packages. It type-checks each tree once, and compiles neither.
 .PHONY: lint-api
 lint-api: ## check that the Go API is compatible with that of the last release, and list what it adds; RELEASE=commit
-	rm -rf bin/api && mkdir -p bin/api/release && git archive $(RELEASE) | tar -x -C bin/api/release
-	$(GO) build -modfile=tools/dev/go.mod -o bin/api/ golang.org/x/exp/cmd/apidiff
-	cd bin/api/release && ../apidiff -m -w ../release.api $(MODULE) 2>&1 | { ! grep -v '^Ignoring internal package'; }
-	bin/api/apidiff -m bin/api/release.api $(MODULE) 2>&1 | sed -n '/^Compatible changes/,$$p' | sed '1s/.*/Added since $(RELEASE), and promised from the next release on:/'
-	bin/api/apidiff -m -incompatible bin/api/release.api $(MODULE) 2>&1 | { ! grep -v '^Ignoring internal package'; }
-	rm -rf bin/api
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
+	git archive -o "$$dir/release.tar" $(RELEASE) || { echo 'this needs the git history: run git fetch --unshallow'; exit 1; }; \
+	tar -x -f "$$dir/release.tar" -C "$$dir"; \
+	$(GO) build -modfile=tools/dev/go.mod -o "$$dir" golang.org/x/exp/cmd/apidiff; \
+	code=0; export GOGC=400 GOMEMLIMIT=2GiB; \
+	{ (cd "$$dir" && ./apidiff -m -w release.api $(MODULE)) && "$$dir/apidiff" -m "$$dir/release.api" $(MODULE); } >"$$dir/changes" 2>&1 || code=$$?; \
+	awk '/^Incompatible changes/ {broken = 1} !/^Ignoring internal package/; END {exit broken}' "$$dir/changes"; exit $$code

@@ -81,7 +81,7 @@ type Stats struct {
 
 	Decisions  Decisions
 	Disk       DiskStatus
-	Background [pace.Tasks]Background
+	Background [9]Background // The length is part of the Go API, so a further task needs a new field.
 
 	SmallCacheUsed, LargeCacheUsed int64 // bytes of memory that the tail caches hold
 	CachedReads, FileReads         int64 // nonempty results of Log.Read, from those caches and from segments

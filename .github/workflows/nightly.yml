@@ -20,20 +20,6 @@ jobs:
           check-latest: true
       - run: make lint-workflows
 
-  # The exported Go names against those of the last release.
-  api:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0
-      - uses: actions/setup-go@v6
-        with:
-          go-version: 1.26.x
-          check-latest: true
-      - run: make lint-api
-
   # The macOS build, and the portable system calls on Linux and on macOS.
   portable:
     strategy:

@@ -79,7 +79,7 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - run: make test-release
+      - run: make lint-api test-release
 
   platforms:
     runs-on: ubuntu-24.04

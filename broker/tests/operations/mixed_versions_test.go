@@ -69,7 +69,7 @@ func releasedProgram(t *testing.T, version string) string {
 // partition that the others follow, takes admin requests and coordinates a transaction. The first mixed state has an old
 // controller, the second a new one.
 func TestMixedVersions(t *testing.T) {
-	for _, version := range []string{firstClustered, "0.4", "0.5", "0.6", lastRelease()} {
+	for _, version := range []string{firstClustered, "0.4", "0.5", "0.6", "0.7", lastRelease()} {
 		t.Run(version, func(t *testing.T) { upgradeUnderLoad(t, releasedProgram(t, version), testenv.Program(t, "streambus")) })
 	}
 }
