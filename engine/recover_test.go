@@ -587,6 +587,9 @@ func TestKilledProcessMakesNoReplicaSuspect(t *testing.T) {
 		fs := booted{crashed(c.image, 1), c.boot}
 		c.harm(fs)
 		e, _ := restart(t, fs)
+		if got := e.Control().UnflushedAtCrash(); slices.Contains(got, "relaxed-0") != c.relaxed {
+			t.Errorf("%s: unflushed at the crash: %v", name, got)
+		}
 		for log, want := range map[string]bool{"relaxed-0": c.relaxed, "t-0": c.fsync} {
 			if got := ReplicaOf(mustLog(t, e, log, LogOptions{Replicated: true})).Suspect(); got != want {
 				t.Errorf("%s: %s is suspect: %t", name, log, got)

@@ -13,7 +13,8 @@ import (
 // Engine is the result of engine.Engine.Control.
 type Engine interface {
 	// UnflushedAtCrash returns the names of the logs that acknowledged without a flush when an earlier run crashed.
-	// Every start reports them again, until ForgetUnflushed.
+	// A kill of the process does not count, because the page cache survives it. Every start reports them again,
+	// until ForgetUnflushed.
 	UnflushedAtCrash() []string
 
 	// ForgetUnflushed says that the caller has durably recorded the result of UnflushedAtCrash, and waits for a checkpoint.

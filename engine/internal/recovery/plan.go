@@ -155,10 +155,11 @@ func (s *survey) decide() {
 	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear()) ||
 		(unlisted && !s.Killed)
 	for _, l := range s.Logs {
-		l.State.Unflushed = l.State.Unflushed || (l.State.Unlogged && !s.Clean)
 		doubt := (l.State.Unlogged && !s.Clean) || (l.Verdict == SetAside && !s.Marked) || len(l.Unverified) > 0
 		damaged := l.Damaged() || slices.ContainsFunc(l.Unverified, func(u Unverified) bool { return u.Damaged })
 		l.Suspect = framesLost || l.suspect || damaged || (doubt && !s.Killed)
+		// A kill alone loses nothing, and makes no log suspect.
+		l.State.Unflushed = l.State.Unflushed || (l.State.Unlogged && !s.Clean && l.Suspect)
 	}
 }
 
