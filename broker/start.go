@@ -202,8 +202,7 @@ func (b *Broker) recordLosses(ctx context.Context, store *meta.Store) {
 	err := store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) { return i.RecordLossyStart(affected), nil })
 	if err != nil {
 		b.unrecordedLoss = affected
-		b.o.Logger.Warn("cannot record that logs may have lost records; their consumers rejoin now, and again after the next start",
-			"err", err)
+		b.o.Logger.Warn("cannot record that logs may have lost records; the next start tries again", "err", err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -37,18 +38,23 @@ func commitOrders(t *testing.T, adm *kadm.Client, byGroup map[string]int64) {
 // wantOrders checks the first offset in orders-0 that the coordinator gives a consumer of each group.
 func wantOrders(t *testing.T, coordinator *harness.Broker, byGroup map[string]int64) {
 	t.Helper()
-	conn := harness.Dial(t, coordinator.Endpoint)
 	for group, want := range byGroup {
-		var resp wire.OffsetFetchResponse
-		testenv.Eventually(t, "the coordinator responds", func() bool {
-			conn.Call(5, &wire.OffsetFetchRequest{GroupID: group,
-				Topics: []wire.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []int32{0}}}}, &resp)
-			return resp.ErrorCode == wire.CodeNone
-		})
-		if got := resp.Topics[0].Partitions[0].CommittedOffset; got != want {
+		if got := fetchOffset(t, coordinator, group, "orders"); got != want {
 			t.Errorf("group %s continues at offset %d, want %d", group, got, want)
 		}
 	}
+}
+
+func fetchOffset(t *testing.T, coordinator *harness.Broker, group, topic string) int64 {
+	t.Helper()
+	conn := harness.Dial(t, coordinator.Endpoint)
+	var resp wire.OffsetFetchResponse
+	testenv.Eventually(t, "the coordinator responds", func() bool {
+		conn.Call(5, &wire.OffsetFetchRequest{GroupID: group,
+			Topics: []wire.OffsetFetchRequestTopic{{Name: topic, PartitionIndexes: []int32{0}}}}, &resp)
+		return resp.ErrorCode == wire.CodeNone
+	})
+	return resp.Topics[0].Partitions[0].CommittedOffset
 }
 
 // A power cut takes the unflushed records of a relaxed topic, but not the positions of the groups that have consumed them.
@@ -93,43 +99,52 @@ func TestGroupsContinueAfterAPowerCut(t *testing.T) {
 	queue.Fetch(1, fmt.Sprintf("- - - [{%d %[1]d 1}]", end))
 }
 
-// joinAndCommit has a member of a group named after the topic commit offset 1. It returns the member's next commit.
-func joinAndCommit(t *testing.T, coordinator *harness.Broker, topic string) *wire.OffsetCommitRequest {
+// join has a member join a new group, and returns its commit request.
+func join(t *testing.T, coordinator *harness.Broker, topic string) *wire.OffsetCommitRequest {
 	t.Helper()
-	conn := harness.Dial(t, coordinator.Endpoint)
+	conn, group := harness.Dial(t, coordinator.Endpoint), fmt.Sprint("group-", groups.Add(1))
 	var joined wire.ConsumerGroupHeartbeatResponse
 	testenv.Eventually(t, "the member joins", func() bool {
-		conn.Call(1, harness.ConsumerJoinRequest(topic, "m", topic), &joined)
+		conn.Call(1, harness.ConsumerJoinRequest(group, "m", topic), &joined)
 		return joined.ErrorCode == wire.CodeNone
 	})
-	req := &wire.OffsetCommitRequest{GroupID: topic, MemberID: "m", GenerationID: joined.MemberEpoch,
+	return &wire.OffsetCommitRequest{GroupID: group, MemberID: "m", GenerationID: joined.MemberEpoch,
 		Topics: []wire.OffsetCommitRequestTopic{{Name: topic, Partitions: []wire.OffsetCommitRequestPartition{{CommittedLeaderEpoch: -1}}}}}
-	advance(t, coordinator, req, wire.CodeNone)
-	return req
 }
 
-// advance commits a member's next offset, as a client without KIP-320 does.
-func advance(t *testing.T, coordinator *harness.Broker, req *wire.OffsetCommitRequest, want wire.ErrorCode) {
+var groups atomic.Int32
+
+// commitAs commits an offset of a member from join, as a client without KIP-320 does.
+func commitAs(t *testing.T, coordinator *harness.Broker, member *wire.OffsetCommitRequest, offset int64) {
 	t.Helper()
-	req.Topics[0].Partitions[0].CommittedOffset++
+	member.Topics[0].Partitions[0].CommittedOffset = offset
 	conn := harness.Dial(t, coordinator.Endpoint)
-	var got wire.ErrorCode
-	testenv.Eventually(t, "the coordinator accepts or refuses the member", func() bool {
+	testenv.Eventually(t, "the coordinator accepts the member's commit", func() bool {
 		var resp wire.OffsetCommitResponse
-		conn.Call(9, req, &resp)
-		got = resp.Topics[0].Partitions[0].ErrorCode
-		return got == wire.CodeNone || got == wire.CodeUnknownMemberID
+		conn.Call(9, member, &resp)
+		code := resp.Topics[0].Partitions[0].ErrorCode
+		if code == wire.CodeUnknownMemberID {
+			t.Fatal("the coordinator has removed the member")
+		}
+		return code == wire.CodeNone
 	})
-	if got != want {
-		t.Fatalf("the commit of group %s gets %v, want %v", req.GroupID, got, want)
+}
+
+// wantLoss checks whether the coordinator knows that a topic's leader epoch has begun with a possible loss. Only then does it
+// rewind a member's first commit that has no epoch and lies beyond the log.
+func wantLoss(t *testing.T, coordinator *harness.Broker, topic string, want bool) {
+	t.Helper()
+	member := join(t, coordinator, topic)
+	commitAs(t, coordinator, member, 1000)
+	if got := fetchOffset(t, coordinator, member.GroupID, topic); (got < 1000) != want {
+		t.Fatalf("a commit of 1000 in %s continues at %d; want a rewind: %t", topic, got, want)
 	}
 }
 
 var longSessions = []string{"offsets.topic.num.partitions=1", "group.consumer.session.timeout.ms=600000",
 	"group.consumer.max.session.timeout.ms=600000"}
 
-// The committed offsets survive, but a member may have read beyond them.
-func TestMembersRejoinAfterAPossibleLoss(t *testing.T) {
+func TestAPossibleLossIsRecordedAndRemovesNoMember(t *testing.T) {
 	t.Parallel()
 	dir := harness.MemDir(t)
 	b := harness.Start(t, dir, longSessions...)
@@ -143,23 +158,25 @@ func TestMembersRejoinAfterAPossibleLoss(t *testing.T) {
 		harness.ProduceNumbered(t, b.Client(), topic, 0, 0, 5)
 	}
 	harness.Must(t, b.AlterTopic("relaxed", "flush.messages=1000000"))
-	flushed, relaxed := joinAndCommit(t, b, "flushed"), joinAndCommit(t, b, "relaxed")
+	member := join(t, b, "relaxed")
+	commitAs(t, b, member, 1)
 	restart(harness.DiskOf(dir))
-	advance(t, b, relaxed, wire.CodeNone)
+	wantLoss(t, b, "relaxed", false)
 
-	restart(harness.DiskOf(dir).(*disk.Mem).Crash(rand.New(rand.NewPCG(1, 1)), 0))
-	restart(harness.DiskOf(dir))
-	advance(t, b, flushed, wire.CodeNone)
-	advance(t, b, relaxed, wire.CodeUnknownMemberID)
+	restart(flushedPart(harness.DiskOf(dir).(*disk.Mem)))
+	wantLoss(t, b, "flushed", false)
+	wantLoss(t, b, "relaxed", true)
+	commitAs(t, b, member, 2)
 
 	markRepaired(t, dir)
 	restart(harness.DiskOf(dir))
-	advance(t, b, flushed, wire.CodeUnknownMemberID)
+	wantLoss(t, b, "flushed", true)
+	commitAs(t, b, member, 3)
 }
 
-// crashRelaxed returns the disk of a broker that has lost power, and the next commit of a member. Only the broker's
-// configuration has relaxed the durability, so later starts cannot tell that from their settings.
-func crashRelaxed(t *testing.T) (*disk.Mem, *wire.OffsetCommitRequest) {
+// crashRelaxed returns the disk of a broker that has lost power. Only the broker's configuration has relaxed the durability,
+// so later starts cannot tell that from their settings.
+func crashRelaxed(t *testing.T) *disk.Mem {
 	t.Helper()
 	mem := disk.NewMem()
 	b := startOnDisk(t, mem)
@@ -168,8 +185,8 @@ func crashRelaxed(t *testing.T) (*disk.Mem, *wire.OffsetCommitRequest) {
 	b.Stop()
 	b = startOnDisk(t, mem, "log.flush.interval.messages=1000000")
 	defer b.Stop()
-	member := joinAndCommit(t, b, "t")
-	return flushedPart(mem), member
+	wantLoss(t, b, "t", false)
+	return flushedPart(mem)
 }
 
 func startOnDisk(t *testing.T, fs disk.FS, set ...string) *harness.Broker {
@@ -179,22 +196,20 @@ func startOnDisk(t *testing.T, fs disk.FS, set ...string) *harness.Broker {
 
 func flushedPart(mem *disk.Mem) *disk.Mem { return mem.Crash(rand.New(rand.NewPCG(1, 1)), 0) }
 
-// After a power cut, the operator removes the setting that relaxed the durability. The members rejoin only once.
-func TestMembersRejoinAfterDurabilityIsRestored(t *testing.T) {
+// After a power cut, the operator removes the setting that relaxed the durability.
+func TestALossIsRecordedOnceAfterDurabilityIsRestored(t *testing.T) {
 	t.Parallel()
-	mem, member := crashRelaxed(t)
-	b := startOnDisk(t, mem)
-	advance(t, b, member, wire.CodeUnknownMemberID)
-	member = joinAndCommit(t, b, "t")
-	advance(t, startOnDisk(t, flushedPart(mem)), member, wire.CodeNone)
+	mem := crashRelaxed(t)
+	wantLoss(t, startOnDisk(t, mem), "t", true)
+	wantLoss(t, startOnDisk(t, flushedPart(mem)), "t", false)
 }
 
 // The start after a power cut ends at any of its disk operations: by another power cut, or by a cancellation, which closes
 // the engine cleanly.
-func TestMembersRejoinAfterAnInterruptedStart(t *testing.T) {
+func TestALossIsRecordedAfterAnInterruptedStart(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	crashed, member := crashRelaxed(t)
+	crashed := crashRelaxed(t)
 	for _, powerCut := range []bool{true, false} {
 		for at, reached := 1, true; reached; at += testenv.Size(3, 1) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -219,27 +234,27 @@ func TestMembersRejoinAfterAnInterruptedStart(t *testing.T) {
 			if !reached && at < 20 {
 				t.Fatal("the test covers too little")
 			}
-			b = startOnDisk(t, d.Survivor())
-			member.Topics[0].Partitions[0].CommittedOffset = 1
-			advance(t, b, member, wire.CodeUnknownMemberID)
-			b.Stop()
+			survivor := d.Survivor()
+			startOnDisk(t, survivor).Stop()
+			withMetadata(t, survivor, func(_ *partition.Partition, store *meta.Store) {
+				if i := store.Image(); i.LastLoss(meta.PartitionID{Topic: i.Topics.Get("t").ID}) == 0 {
+					t.Fatal("the metadata has no loss")
+				}
+			})
 		}
 	}
 }
 
 // The disk has space for the record of the start, but not for that of the loss.
-func TestMembersRejoinIfTheLossCannotBeRecorded(t *testing.T) {
+func TestALossCountsIfItCannotBeRecorded(t *testing.T) {
 	t.Parallel()
 	for _, repaired := range []bool{false, true} {
-		mem, member := crashRelaxed(t)
+		mem := crashRelaxed(t)
 		if repaired { // The mark is then the only evidence.
-			b := startOnDisk(t, mem)
-			advance(t, b, member, wire.CodeUnknownMemberID)
-			member = joinAndCommit(t, b, "t")
-			b.Stop()
+			startOnDisk(t, mem).Stop()
 			harness.Must(t, disk.ReplaceFile(mem, "/data/identity", []byte("restored\n")))
 		}
-		fillMetadataSegment(t, mem)
+		withMetadata(t, mem, func(log *partition.Partition, store *meta.Store) { fillSegment(t, log, store) })
 		b := startOnDisk(t, disk.Inject(mem, func(op disk.Op, name string) error {
 			if op == "create" && strings.Contains(name, metalog.Name) {
 				return syscall.ENOSPC
@@ -247,15 +262,14 @@ func TestMembersRejoinIfTheLossCannotBeRecorded(t *testing.T) {
 			return nil
 		}))
 		b.WantLog("cannot record that logs may have lost records")
-		advance(t, b, member, wire.CodeUnknownMemberID)
-		member = joinAndCommit(t, b, "t")
+		wantLoss(t, b, "t", true)
 		b.Stop()
-		advance(t, startOnDisk(t, mem), member, wire.CodeUnknownMemberID)
+		wantLoss(t, startOnDisk(t, mem), "t", true)
 	}
 }
 
-// fillMetadataSegment leaves space for one small batch in the segment of a stopped broker's metadata log.
-func fillMetadataSegment(t *testing.T, fs disk.FS) {
+// withMetadata opens the metadata of a stopped broker.
+func withMetadata(t *testing.T, fs disk.FS, use func(*partition.Partition, *meta.Store)) {
 	t.Helper()
 	e, err := engine.Open(t.Context(), engine.Options{FS: fs, Dir: "/data", CommitFileBytes: 1179648, CommitFiles: 2})
 	harness.Must(t, err)
@@ -264,6 +278,12 @@ func fillMetadataSegment(t *testing.T, fs disk.FS) {
 	harness.Must(t, err)
 	store, err := meta.Open(t.Context(), log)
 	harness.Must(t, err)
+	use(log, store)
+}
+
+// fillSegment leaves space for one small batch in the segment of a metadata log.
+func fillSegment(t *testing.T, log *partition.Partition, store *meta.Store) {
+	t.Helper()
 	pad := func(n int) {
 		harness.Must(t, store.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
 			return []meta.Change{meta.SetBrokerSettings(999, map[string]string{"padding": strings.Repeat("x", n)})}, nil
@@ -287,30 +307,30 @@ func markRepaired(t *testing.T, dir string) {
 	harness.Must(t, disk.ReplaceFile(harness.DiskOf(dir), dir+"/identity", []byte("restored\n")))
 }
 
-func TestMembersRejoinAfterAllReplicasLosePower(t *testing.T) {
+func TestALossIsRecordedAfterAllReplicasLosePower(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for _, replicas := range [][]int32{{1}, {1, 2, 3}} {
 		t.Run(fmt.Sprint(len(replicas)), func(t *testing.T) {
 			t.Parallel()
-			c := harness.StartOrders(t, replicas, append([]string{"offsets.topic.replication.factor=1"}, longSessions...)...)
+			c := harness.StartOrders(t, replicas, "offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1",
+				"auto.leader.rebalance.enable=false")
 			adm := kadm.NewClient(c.Client())
 			c.Write()
 			commitOrders(t, adm, map[string]int64{"orders": 0})
 			harness.Reassign(t, adm, "__consumer_offsets", 3)
-			member := joinAndCommit(t, c.Brokers[2], "orders")
-			restart := func(want wire.ErrorCode, disks ...*disk.Mem) {
+			restart := func(loss bool, disks ...*disk.Mem) {
 				t.Helper()
 				c.ReplaceDisks(disks...)
 				c.Start(0, 1, 2)
 				c.AwaitISR(len(replicas))
 				c.Write()
-				advance(t, c.Brokers[2], member, want)
+				wantLoss(t, c.Brokers[2], "orders", loss)
 			}
-			restart(wire.CodeNone, c.Snapshot(0), c.Snapshot(1), c.Snapshot(2))
+			restart(false, c.Snapshot(0), c.Snapshot(1), c.Snapshot(2))
 			harness.Must(t, harness.AlterTopic(t, kadm.NewClient(c.Client()), "orders", "flush.messages=1000000"))
-			restart(wire.CodeNone, nil, nil, nil)
-			restart(wire.CodeUnknownMemberID, c.Snapshot(0), c.Snapshot(1), c.Snapshot(2))
+			restart(false, nil, nil, nil)
+			restart(true, c.Snapshot(0), c.Snapshot(1), c.Snapshot(2))
 		})
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/base/loglimit"
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/timerqueue"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -32,11 +31,6 @@ type Coordinator struct {
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-
-	staleWarning struct {
-		sync.Mutex
-		loglimit.Interval
-	}
 }
 
 // Start starts a Coordinator with the loaded offsets and groups. Every loaded member starts a new session. The caller
@@ -90,9 +84,6 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	}
 	if _, heartbeat := ev.(Heartbeat); e.group.classic != nil && !heartbeat { // its members change without a record
 		e.chargeMembers(e.group.memberBytes())
-	}
-	for _, f := range fx {
-		c.delayRefusal(e, f)
 	}
 	e.execute(c.Offsets, fx, kvs)
 	c.finishStep(e)
@@ -160,7 +151,6 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
 	}
 	err := checkNames(names...)
 	if err == nil && missing == nil {
-		c.verifyIfEmpty(id)
 		err = c.admitGroup(id, j.Holder)
 	}
 	if len(j.Protocols) > maxProtocols {
@@ -300,7 +290,6 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 	}
 	err := cmp.Or(checkNames(names...), h.Check()) // takes precedence over ErrNotFound
 	if err == nil && h.Epoch == consumer.JoinEpoch {
-		c.verifyIfEmpty(id)
 		err = c.admitGroup(id, h.Holder)
 	}
 	if err != nil {
@@ -388,7 +377,7 @@ func (c *Coordinator) CommitOffsets(r CommitRequest, w partition.Waiter) error {
 				return ErrNotAvailable
 			}
 			if err := e.group.checkCommit(time.Now(), r); err != nil {
-				return c.refuseCommit(e, r, err, w)
+				return err
 			}
 			return c.append(r, w) // under the lock, so the generation cannot change between the check and the append
 		}
@@ -437,10 +426,9 @@ func (c *Coordinator) FetchOffsets(r FetchRequest) ([]Fetched, error) {
 		r.Partitions = []TopicPartition{}
 	}
 	fetched := c.Offsets.Fetch(r.Group, r.Partitions, r.RequireStable)
-	verified := c.verifyFetched(r.Group, fetched)
-	c.adopt(r.Group, fetched)
-	// One unreachable leader must not stop members, whom a later rewind removes, or a tool that lists all offsets. Only a
-	// consumer that assigns its own partitions has to wait.
+	verified := c.verify(r.Group, fetched)
+	// One unreachable leader must not stop members from reading their other partitions, or a tool that lists all offsets.
+	// Only a consumer that assigns its own partitions has to wait.
 	if !verified && !r.All && !c.hasMembers(r.Group) {
 		return nil, ErrUnverified
 	}

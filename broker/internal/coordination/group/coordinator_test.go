@@ -289,7 +289,7 @@ func TestOffsetsAreLoaded(t *testing.T) {
 	c := startOn(t, Limits{}, log)
 	for i := range 50 {
 		f := partition.NewFuture()
-		all := []Committed{{TopicPartition{"t", int32(i % 3)}, consumer.ID{9}, batch.Offset(i), 4, fmt.Sprint("meta ", i), 0, 0}}
+		all := []Committed{{TopicPartition{"t", int32(i % 3)}, consumer.ID{9}, batch.Offset(i), 4, fmt.Sprint("meta ", i), 0}}
 		if err := errors.Join(c.Commit(fmt.Sprint("group ", i%7), Identity{}, NoGeneration, all, f),
 			f.Wait(t.Context())); err != nil {
 			t.Fatal(err)

@@ -30,7 +30,6 @@
 //	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses.
 //	offsets.go            Offsets: commits, fetches and writes in flight; offset_cache.go: their state.
 //	rewind.go             keeps committed offsets within logs that have lost records; rewind_shares.go: start offsets.
-//	former_members.go     keeps their stale positions from undoing a rewind.
 //	writer.go             appends to __consumer_offsets; load.go: replays it; record/: its records, in Kafka's schemas.
 //
 // States of a classic group (KIP-62, KIP-134, KIP-345, KIP-394):
@@ -57,8 +56,6 @@
 //	G9  An offset applies to the topic that it was committed for, never to a later topic of the same name. (A record
 //	    of an older release, or one with its own expiry, has no topic ID; it is deleted with the topic.)
 //	G10 A bound offset counts only up to the end of its leader epoch in the current leader's log.
-//	G11 Once an empty group has refused a former member, only a member advances a rewound offset, until one fetches it.
-//	G12 No member advances an offset that is bound to an epoch before a possible loss.
 //
 // # One coordinator per partition
 //
@@ -70,7 +67,7 @@
 // # Locks
 //
 // The order is table.mu, entry.mu (one group), writer.mu (held during an append).
-// Offsets.mu, queue.mu, delayedResponse.mu, staleWarning, RebalanceLog.mu and the timer queue's lock are leaves. The
+// Offsets.mu, queue.mu, delayedResponse.mu, RebalanceLog.mu and the timer queue's lock are leaves. The
 // engine's durability callbacks take only Offsets.mu, queue.mu and delayedResponse.mu, so an append may wait for the
 // engine under the other locks. No lock is held across a blocking channel operation.
 //
@@ -85,23 +82,17 @@
 // A log that has lost its last records reuses their offsets, always in a new leader epoch. So a commit is bound to the
 // partition's current epoch, and is rewound to the end of that epoch if it lies beyond it (G10). Share partitions
 // follow the same rule (state.State.LogEpoch). Both facts are durable, so the comparison can be made at any later time:
-// when the offset is fetched, before a member replaces it, and in the background. A rewind removes the group's members,
-// whose positions are beyond it too.
+// when the offset is fetched, and in the background.
 //
-// A member reads ahead of its commits, so it may be beyond a loss that its offset is not. The metadata has the latest epoch
-// that may have begun with a loss (EpochEnd.Loss), and an offset from before it is rewound even if it does not move (G12).
-// A partition without a committed offset removes no member: auto.offset.reset=latest would then skip even more.
-// Nor does its first commit, if that is within the log. Storing the epoch of the assignment would show that the member
-// preceded a possible loss, but not that it had read beyond it, and its removal would reset its other such partitions.
-//
-// A removed member may commit its position without a generation before it rejoins, which looks like an operator's reset.
-// But it drops its generation only when it is refused, so the coordinator records that refusal first (G11). Refusing all
-// such commits after a rewind would also block the operator of a group whose consumers have exited.
+// A rewind changes only the stored offset. A running member keeps its position, and its next commit replaces the
+// offset; as with Kafka, it must validate leader epochs (KIP-320) to notice a loss. Removing the members so that they
+// fetch the offset was rejected. A removed member drops the positions of all its partitions, and restarts those without
+// an offset at auto.offset.reset, which by default skips records of logs that have lost nothing.
 //
 // An offset is unbound, and never rewound, if it was committed beyond the log's end, or by an older release.
 // Coordinator.VerifyOffsets binds it when it finds it within the log. If the leader does not respond, a loss may follow, so
 // it binds all but those that are known to be beyond the end. An older release's offset, or a member's first, that a
-// recorded loss has left beyond the end is bound to the epoch before it.
+// recorded loss (EpochEnd.Loss) has left beyond the end is bound to the epoch before it.
 //
 // The epoch that a client commits cannot be the binding: many send none, or an outdated one. Nor can the leader
 // notify the coordinators before it accepts writes: it may not know of the loss, and they may be down.

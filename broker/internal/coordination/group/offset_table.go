@@ -25,7 +25,6 @@ type offsetRow struct {
 	partition                   int32
 	epoch                       batch.Epoch
 	bound                       binding
-	flags                       offsetFlags
 	offset                      batch.Offset
 	committedMs, changedMs, seq int64
 	extra                       *offsetExtra // nil if it would be zero, as it usually is
@@ -45,7 +44,7 @@ func (r *offsetRow) key() TopicPartition { return TopicPartition{r.topic.Value()
 
 func (r *offsetRow) unpack() stored {
 	s := stored{Committed: Committed{TopicPartition: r.key(), TopicID: r.topic.Value().id, Offset: r.offset, Epoch: r.epoch,
-		bound: r.bound, flags: r.flags}, committedMs: r.committedMs, changedMs: r.changedMs, seq: r.seq}
+		bound: r.bound}, committedMs: r.committedMs, changedMs: r.changedMs, seq: r.seq}
 	if r.extra != nil {
 		s.Metadata, s.expireMs = r.extra.metadata, r.extra.expireMs
 	}
@@ -76,7 +75,7 @@ func (t *offsetTable) get(tp TopicPartition) (s stored, ok bool) {
 
 func (t *offsetTable) set(s stored) {
 	row := offsetRow{topic: unique.Make(topicIdentity{s.Topic, s.TopicID}), partition: s.Partition, epoch: s.Epoch, offset: s.Offset,
-		bound: s.bound, flags: s.flags, committedMs: s.committedMs, changedMs: s.changedMs, seq: s.seq}
+		bound: s.bound, committedMs: s.committedMs, changedMs: s.changedMs, seq: s.seq}
 	if s.Metadata != "" || s.expireMs != 0 {
 		row.extra = &offsetExtra{s.Metadata, s.expireMs}
 	}

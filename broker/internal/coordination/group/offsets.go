@@ -30,7 +30,6 @@ type Committed struct {
 	Metadata string
 
 	bound binding // see Coordinator.Bind
-	flags offsetFlags
 }
 
 // recreated reports whether the topic has been recreated since the commit.
@@ -166,7 +165,7 @@ func recordsOf(group string, rows []stored) []keyValue {
 		values[i] = boundOffset{record.OffsetValue{
 			Offset: int64(s.Offset), Epoch: int32(s.Epoch), Metadata: s.Metadata, CommitMs: s.committedMs, ExpireMs: s.expireMs,
 			HasExpiry: s.expireMs > 0, Topic: s.TopicID,
-		}, s.bound, s.flags}
+		}, s.bound}
 		kvs[i] = keyValue{offsetKey(group, s.TopicPartition), &values[i]}
 	}
 	return kvs
@@ -174,26 +173,22 @@ func recordsOf(group string, rows []stored) []keyValue {
 
 // boundOffset is the record of a committed offset. Its binding is the record header "epoch", a big-endian int32, because
 // the value's version with an expiry has no tagged fields. Kafka's tools and older releases ignore the header.
-// It is -1 for beyondLog. The header "flags" is one byte. Each is omitted if its field is zero.
+// It is -1 for beyondLog, and omitted for zero. Release 0.8 also writes a header "flags", so that name must not be reused.
 type boundOffset struct {
 	record.OffsetValue
 	bound binding
-	flags offsetFlags
 }
 
-const bindingHeader, flagsHeader = "epoch", "flags"
+const bindingHeader = "epoch"
 
-// readHeaders sets the fields that are in the headers of a boundOffset.
+// readHeaders sets the binding from the headers of a boundOffset.
 func (c *Committed) readHeaders(r batch.Record) {
 	for _, h := range r.Headers() {
-		switch {
-		case string(h.Key) == bindingHeader && len(h.Value) == 4:
+		if string(h.Key) == bindingHeader && len(h.Value) == 4 {
 			c.bound = bindTo(batch.Epoch(binary.BigEndian.Uint32(h.Value)))
 			if c.bound <= 0 {
 				c.bound = beyondLog
 			}
-		case string(h.Key) == flagsHeader && len(h.Value) == 1:
-			c.flags = offsetFlags(h.Value[0])
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
+	"github.com/streambus/streambus/broker/internal/coordination/group/record"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -92,9 +93,7 @@ func (x *rewindTest) commitAt(o batch.Offset, epoch batch.Epoch) error {
 	r := x.request
 	r.Offsets = []Committed{at("t", 0, o)}
 	r.Offsets[0].Epoch = epoch
-	if err := x.c.Bind(x.Context(), r); err != nil {
-		return err
-	}
+	x.c.Bind(x.Context(), r)
 	done := partition.NewFuture()
 	if err := x.c.CommitOffsets(r, done); err != nil || !done.Ready() {
 		return err
@@ -120,25 +119,6 @@ func (x *rewindTest) want(o batch.Offset) {
 
 func (x *rewindTest) heartbeat() error {
 	return x.c.Heartbeat("g", x.request.Identity, x.request.Generation)
-}
-
-// rewindMember has a rewind from 100 to 10 remove a member.
-func (x *rewindTest) rewindMember() {
-	x.join()
-	x.commit(100)
-	x.elect(10, 200)
-	x.want(10)
-}
-
-func (x *rewindTest) dropGeneration() {
-	x.request.Identity, x.request.Generation = Identity{}, NoGeneration
-}
-
-// refuseMember has the member learn of its removal.
-func (x *rewindTest) refuseMember() {
-	x.Helper()
-	x.is(x.heartbeat(), ErrUnknownMember)
-	x.dropGeneration()
 }
 
 // resetShare resets share group q.
@@ -237,7 +217,7 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.electLossy(10, 50)
 			x.commit(100)
 			x.want(10)
-			x.is(x.heartbeat(), ErrUnknownMember)
+			x.is(x.heartbeat(), nil)
 		},
 		"the log has reached an offset that was beyond its end": func(x *rewindTest) {
 			x.commit(150)
@@ -246,93 +226,31 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.elect(10, 200)
 			x.want(10)
 		},
-		"a running member continues": func(x *rewindTest) {
+		"an idle member repeats its position": func(x *rewindTest) {
 			x.join()
 			x.commit(100)
 			x.elect(10, 200)
 			x.commit(100)
-			x.is(x.commitAt(200, 1), ErrUnverified)
-			x.restart()
-			x.is(x.commitAt(200, 1), ErrUnknownMember)
 			x.want(10)
 		},
-		"the coordinator learns of the loss during a commit": func(x *rewindTest) {
-			x.join()
-			x.commit(50)
-			x.onAsk = func() { x.electLossy(80, 150) }
-			x.is(x.commitAt(150, batch.NoEpoch), ErrUnverified)
-			x.want(50)
-			x.refuseMember()
-		},
-		"the removal of the members cannot be stored at first": func(x *rewindTest) {
-			x.join()
-			x.commit(100)
-			x.elect(10, 200)
-			x.log.failAppends(ErrNotAvailable)
-			x.want(10)
-			x.log.failAppends(nil)
-			x.want(10)
-			x.restart()
-			x.refuseMember()
-		},
-		"a removed member commits without its generation": func(x *rewindTest) {
-			x.rewindMember()
-			x.refuseMember()
-			time.Sleep(time.Hour)
-			x.restart()
-			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
-			x.join()
-			x.want(10)
-		},
-		"a member's session expires before the loss": func(x *rewindTest) {
-			x.join()
-			x.commit(100)
-			time.Sleep(time.Hour)
-			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
-			x.dropGeneration()
+		"an offset with the flags of release 0.8": func(x *rewindTest) {
+			key, _ := offsetKey("g", TopicPartition{"t", 0}).Append(nil)
+			value, _ := record.Append(nil, &record.OffsetValue{Offset: 100, CommitMs: time.Now().UnixMilli()})
+			var b batch.Builder
+			b.Add(time.Now(), key, value, batch.Header{Key: []byte("epoch"), Value: make([]byte, 4)},
+				batch.Header{Key: []byte("flags"), Value: []byte{7}})
+			x.log.batches = append(x.log.batches, b.Batch())
 			x.elect(10, 200)
 			x.restart()
-			x.is(x.commitAt(100, batch.NoEpoch), ErrUnverified)
-			x.is(x.commitAt(100, batch.NoEpoch), ErrUnknownMember)
 			x.want(10)
-		},
-		"a member keeps its generation until its refusal is durable": func(x *rewindTest) {
-			x.rewindMember()
-			x.log.setManual(true)
-			reply := x.c.HeartbeatAsync("g", x.request.Identity, x.request.Generation)
-			if reply.Ready() {
-				x.Fatal("the response precedes the flush")
-			}
-			x.log.flush(partition.ErrNotLeader)
-			x.is(wait(x.T, reply).Err, ErrNotAvailable)
-		},
-		"a member's transaction has no generation": func(x *rewindTest) {
-			x.join()
-			x.commit(100)
-			x.elect(10, 200)
-			x.dropGeneration()
-			x.request.Producer = &Producer{ID: 1}
-			x.is(x.commitAt(150, batch.NoEpoch), ErrUnverified)
-			x.restart()
-			x.is(x.commitAt(150, batch.NoEpoch), ErrUnknownMember)
-			formGroup(x.T, x.c, "g", "t")
-			x.want(10)
-			x.commit(20)
+			x.commit(150)
+			x.want(150)
 		},
 		"a member's first commit is of lost records": func(x *rewindTest) {
 			x.join()
 			x.elect(10, 20)
 			x.is(x.commitAt(100, 0), nil)
 			x.ends[1] = 200
-			x.want(10)
-		},
-		"a member continues, and the partition goes offline": func(x *rewindTest) {
-			x.join()
-			x.commit(100)
-			x.elect(10, 200)
-			x.status = LeaderOffline
-			x.commit(200)
-			x.status = LeaderResponded
 			x.want(10)
 		},
 		"a commit with stale metadata": func(x *rewindTest) {
@@ -371,18 +289,7 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.commit(100)
 			x.ends[1] = 200
 			x.want(10)
-			x.is(x.heartbeat(), ErrUnknownMember)
-		},
-		"a member has started while the partition was offline": func(x *rewindTest) {
-			x.commit(100)
-			x.elect(10, 200)
-			x.status = LeaderOffline
-			joined := beat(x.T, x.c, "g", full("m", 0))
-			x.want(100)
-			x.status = LeaderResponded
-			x.c.VerifyOffsets(x.Context())
-			x.is(wait(x.T, x.c.ConsumerHeartbeat("g", minimal("m", joined.Epoch))).Err, ErrUnknownMember)
-			x.want(10)
+			x.is(x.heartbeat(), nil)
 		},
 		"the leader is unreachable": func(x *rewindTest) {
 			x.join()
@@ -390,7 +297,6 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			x.elect(10, 200)
 			x.status = LeaderUnreachable
 			x.want(100)
-			x.is(x.commitAt(200, 1), ErrUnverified)
 			x.c.Leave("g", []Identity{x.request.Identity})
 			_, err := x.fetch()
 			x.is(err, ErrUnverified)
@@ -401,6 +307,27 @@ func TestLostOffsetsAreRewound(t *testing.T) {
 			}
 			x.status = LeaderResponded
 			x.want(10)
+		},
+	})
+}
+
+// A member that had to rejoin would restart its partitions without an offset at auto.offset.reset.
+func TestALossRemovesNoMember(t *testing.T) {
+	runRewindTests(t, map[string]func(x *rewindTest){
+		"the offset survives": func(x *rewindTest) {
+			x.join()
+			x.commit(100)
+			x.electLossy(100, 200)
+			x.c.VerifyOffsets(x.Context())
+			x.is(x.heartbeat(), nil)
+			x.commit(200)
+		},
+		"the offset is rewound": func(x *rewindTest) {
+			x.commit(100)
+			joined := beat(x.T, x.c, "g", full("m", 0))
+			x.electLossy(10, 200)
+			x.want(10)
+			x.is(wait(x.T, x.c.ConsumerHeartbeat("g", minimal("m", joined.Epoch))).Err, nil)
 		},
 	})
 }
@@ -439,15 +366,6 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 			x.restart()
 			x.commit(200)
 			x.is(x.heartbeat(), nil)
-		},
-		"a reset after a loss beyond the offset": func(x *rewindTest) {
-			x.join()
-			x.commit(50)
-			x.electLossy(80, 150)
-			x.want(50)
-			x.dropGeneration()
-			x.commit(150)
-			x.want(150)
 		},
 		"a commit of the current epoch asks no leader": func(x *rewindTest) {
 			x.join()
@@ -489,61 +407,14 @@ func TestIntactOffsetsAreNotRewound(t *testing.T) {
 			x.commit(100)
 			x.want(100)
 		},
-		"a reset after the removed members have rejoined and left": func(x *rewindTest) {
-			x.rewindMember()
-			x.refuseMember()
-			x.join()
-			x.want(10)
-			x.c.Leave("g", []Identity{x.request.Identity})
-			x.dropGeneration()
-			x.commit(100)
-			x.want(100)
-		},
-		"a reset after the removed members have stayed away": func(x *rewindTest) {
-			x.rewindMember()
-			x.dropGeneration()
-			x.commit(100)
-			x.want(100)
-		},
-		"a reset after a former member has exited without rejoining": func(x *rewindTest) {
-			x.rewindMember()
-			x.refuseMember()
-			x.commit(10)
-			x.commit(100)
-			x.want(100)
-		},
-		"an assigned consumer takes over, and commits beyond the end": func(x *rewindTest) {
-			x.rewindMember()
-			x.dropGeneration()
-			x.commit(1000)
-			x.elect(200, 200)
-			x.want(1000)
-		},
-		"a mirror takes over after a rewind": func(x *rewindTest) {
-			x.rewindMember()
-			x.refuseMember()
-			x.mirror = true
-			x.commit(150)
-			x.want(150)
-		},
-		"a former member commits without a loss": func(x *rewindTest) {
-			x.join()
-			x.commit(50)
-			time.Sleep(time.Hour)
-			x.refuseMember()
-			x.elect(100, 200)
-			x.commit(150)
-			x.want(150)
-		},
 		"a transaction while the partition is offline after a failover": func(x *rewindTest) {
 			x.join()
 			x.commit(100)
 			x.elect(100, 200)
 			x.elect(200, 200)
 			x.status, x.request.Producer = LeaderOffline, &Producer{ID: 1}
-			x.is(x.commitAt(200, 1), ErrUnverified)
-			x.status = LeaderResponded
 			x.commit(200)
+			x.status = LeaderResponded
 			x.is(x.c.Offsets.Marker(Producer{ID: 1}, 0, 0, true, partition.NewFuture()), nil)
 			x.want(200)
 		},

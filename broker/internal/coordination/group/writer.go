@@ -72,17 +72,12 @@ func build(b *batch.Builder, now time.Time, kvs []keyValue) (batch.Batch, error)
 		if err != nil {
 			return nil, fmt.Errorf("group %q: %w", p.key.Group, err)
 		}
-		var headers [2]batch.Header
-		n := 0
-		o, _ := p.value.(*boundOffset)
-		if o != nil && o.bound != 0 {
+		if o, _ := p.value.(*boundOffset); o != nil && o.bound != 0 {
 			epoch := binary.BigEndian.AppendUint32(make([]byte, 0, 4), uint32(o.bound.epoch()))
-			headers[n], n = batch.Header{Key: []byte(bindingHeader), Value: epoch}, n+1
+			b.Add(now, key, value, batch.Header{Key: []byte(bindingHeader), Value: epoch})
+		} else {
+			b.Add(now, key, value)
 		}
-		if o != nil && o.flags != 0 {
-			headers[n], n = batch.Header{Key: []byte(flagsHeader), Value: []byte{byte(o.flags)}}, n+1
-		}
-		b.Add(now, key, value, headers[:n]...)
 	}
 	return b.Batch(), nil
 }

@@ -39,9 +39,7 @@ func offsetCommit(r *request) (listen.Pending, error) {
 		Generation: group.Generation(req.GenerationID), Epochs: r.version >= 9, Retention: retention(req.RetentionTimeMs), Offsets: all,
 	}
 	if err == nil {
-		err = r.bindCommit(g, commit)
-	}
-	if err == nil {
+		r.bindCommit(g, commit)
 		err = g.CommitOffsets(commit, done)
 	}
 	if err != nil {
@@ -60,11 +58,10 @@ func offsetCommit(r *request) (listen.Pending, error) {
 }
 
 // bindCommit is group.Coordinator.Bind. Its wait for other brokers does not count against the client's quota.
-func (r *request) bindCommit(g *group.Coordinator, commit group.CommitRequest) error {
+func (r *request) bindCommit(g *group.Coordinator, commit group.CommitRequest) {
 	begin := time.Now()
-	err := g.Bind(r.ctx, commit)
+	g.Bind(r.ctx, commit)
 	r.waited += time.Since(begin)
-	return err
 }
 
 // refusedCommit returns a response with code in every partition.

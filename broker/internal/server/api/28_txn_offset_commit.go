@@ -79,9 +79,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 		Generation: group.Generation(req.GenerationID),
 		Producer:   &group.Producer{ID: producer.ID, Epoch: producer.Epoch}, Epochs: r.version >= 6, Offsets: all,
 	}
-	if err := r.bindCommit(g, commit); err != nil {
-		return err
-	}
+	r.bindCommit(g, commit)
 	return guard.Do(func() error { return g.CommitOffsets(commit, done) })
 }
 
