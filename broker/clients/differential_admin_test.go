@@ -119,8 +119,13 @@ func (o *operator) deleteTopic(name string) {
 	o.awaitBrokers(name+" is deleted", func(_ int, b *kgo.Broker) bool { return o.hasLeaders(b, name, nil) })
 }
 
-// moveLeaders reorders a topic's replicas, and elects the first of each partition.
 func (o *operator) moveLeaders(topic string, to assignment) {
+	o.t.Helper()
+	o.elect(kadm.ElectPreferredReplica, topic, to)
+}
+
+// elect reassigns a topic's replicas, and repeats an election until the first of each partition leads it.
+func (o *operator) elect(how kadm.ElectLeadersHow, topic string, to assignment) {
 	o.t.Helper()
 	var order kadm.AlterPartitionAssignmentsReq
 	var partitions kadm.TopicsSet
@@ -134,7 +139,7 @@ func (o *operator) moveLeaders(topic string, to assignment) {
 		}
 		// Both fail while the controller changes, and are then repeated.
 		_, _ = o.adm.AlterPartitionAssignments(o.ctx, order)
-		_, _ = o.adm.ElectLeaders(o.ctx, kadm.ElectPreferredReplica, partitions)
+		_, _ = o.adm.ElectLeaders(o.ctx, how, partitions)
 		return false
 	})
 	o.offsets(o.adm.ListStartOffsets, topic)

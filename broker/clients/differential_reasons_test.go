@@ -35,8 +35,8 @@ var knownDifferences = []knownDifference{
 			"A StreamBus leader hands over only a fully committed log, so that a planned transfer loses no `acks=1` record.",
 	},
 	{
-		clients: `restart sarama(max)? consumer`, facts: `\+error other`, occurs: sometimes,
-		reason: "Sarama reports `EOF` if it still has a connection to a broker that has shut down, and then continues.",
+		clients: `(restart sarama(max)?|partial-offsets (franz|sarama(max)?)) consumer`, facts: `\+error other`, occurs: sometimes,
+		reason: "Sarama and franz-go may report a connection that closes because its broker shuts down, and then continue.",
 	},
 	{
 		clients: `\S+ (franz|java) txn`, facts: `.Produce (CONCURRENT_TRANSACTIONS|OUT_OF_ORDER_SEQUENCE_NUMBER)`, occurs: onBoth,
@@ -48,7 +48,7 @@ var knownDifferences = []knownDifference{
 		reason: "@platformatic/kafka may deliver records twice when it resets the offsets of several partitions.",
 	},
 	{
-		clients: `(restart|crash) .*`, occurs: onBoth,
+		clients: `(restart|crash|partial-offsets) .*`, occurs: onBoth,
 		facts:  `.(Produce|Fetch|ListOffsets) (NOT_LEADER_FOR_PARTITION|FENCED_LEADER_EPOCH|UNKNOWN_LEADER_EPOCH|OFFSET_NOT_AVAILABLE)`,
 		reason: "A client learns of a new leader either from its metadata or from a retriable error, such as `NOT_LEADER_OR_FOLLOWER`.",
 	},

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
@@ -105,6 +106,12 @@ var situations = []situation{
 				r.cluster.start(r.t, 1)
 			})
 		},
+	},
+	{
+		name: "partial-offsets", roles: "consumer", exclusive: true, long: true,
+		what: "Running consumers have committed offsets for only one of their two topics. That topic has an unclean election " +
+			"that loses nothing.",
+		run: electUncleanly,
 	},
 	{
 		name: "disk-stall", roles: "plain idempotent txn", exclusive: true,
@@ -249,6 +256,33 @@ func fallBelowMinISR(r *trial) {
 	r.awaitISR()
 	r.send(pipelined)
 	r.await(r.consumers, func(name string) bool { return r.hasReached(name, uncommitted) && r.hasReached(name, r.written) })
+}
+
+// electUncleanly notes the consumers that lose their membership. Such a consumer restarts its partitions without an offset at
+// auto.offset.reset, so by default it skips records.
+func electUncleanly(r *trial) {
+	quiet := r.input + "-quiet"
+	r.createTopic(r.input, allOn(1, 2))
+	r.createTopic(quiet, allOn(3), "min.insync.replicas=1")
+	r.commit(r.offsets(r.adm.ListEndOffsets, quiet))
+	r.subscribe(r.input, quiet)
+	before := r.members()
+
+	// A replica that is added to an offline partition cannot join the ISR, and no other broker has to stop for that.
+	r.cluster.stop(r.t, 3, syscall.SIGTERM)
+	r.elect(kadm.ElectLiveReplica, quiet, allOn(2, 3))
+	r.cluster.start(r.t, 3)
+	r.awaitISR()
+
+	r.write(r.input)
+	r.awaitConsumed()
+	after := r.members()
+	r.operatorFacts = []string{"elected"}
+	for _, name := range slices.Sorted(slices.Values(r.consumers)) {
+		if after[name] != before[name] {
+			r.operatorFacts = append(r.operatorFacts, "new member ID of "+libraryOf(name))
+		}
+	}
 }
 
 // interrupt uses both topics before and after an outage. Leaders and coordinators return to their brokers in between.

@@ -103,6 +103,23 @@ func (r *trial) subscribe(topics ...string) {
 	}
 }
 
+// members waits until each consumer's group is stable, and returns their member IDs.
+func (r *trial) members() map[string]string {
+	ids := map[string]string{}
+	r.await(r.consumers, func(name string) bool {
+		// StreamBus compares a group's offsets with the logs no later than this.
+		if _, err := r.adm.FetchOffsets(r.ctx, name); err != nil {
+			return false
+		}
+		groups, err := r.adm.DescribeGroups(r.ctx, name)
+		if g := groups[name]; err == nil && g.State == "Stable" && len(g.Members) == 1 {
+			ids[name] = g.Members[0].MemberID
+		}
+		return ids[name] != ""
+	})
+	return ids
+}
+
 // hasReached reports whether a consumer has got each partition's last record of the write that ended before a number.
 func (r *trial) hasReached(consumer string, end int) bool {
 	for n := end - len(spread); n < end; n++ {
