@@ -10,11 +10,13 @@ import (
 // TestPipeliningTags pins the encoding of StreamBus's own Fetch fields, and shows that another decoder skips them.
 func TestPipeliningTags(t *testing.T) {
 	const version = 17
-	request := Append(nil, &FetchRequest{Topics: []FetchRequestTopic{{Partitions: []FetchRequestPartition{{WindowBytes: 4 << 20}}}}}, version)
+	request := Append(nil, &FetchRequest{Topics: []FetchRequestTopic{{Partitions: []FetchRequestPartition{
+		{WindowBytes: 4 << 20, HasConsumers: true},
+	}}}}, version)
 	response := Append(nil, &FetchResponse{Topics: []FetchResponseTopic{{Partitions: []FetchResponsePartition{
 		{Tags: &FetchResponseTags{Covers: OffsetRange{From: 7, Next: 9}}},
 	}}}}, version)
-	if tags := "\x01\x90\x4e\x04\x00\x40\x00\x00"; !bytes.Contains(request, []byte(tags)) {
+	if tags := "\x02\x90\x4e\x04\x00\x40\x00\x00\x94\x4e\x00"; !bytes.Contains(request, []byte(tags)) {
 		t.Errorf("the request % x lacks % x", request, tags)
 	}
 	if tags := "\x01\x90\x4e\x10\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x09"; !bytes.Contains(response, []byte(tags)) {
@@ -23,6 +25,9 @@ func TestPipeliningTags(t *testing.T) {
 	var req FetchRequest
 	if err := req.Decode(version, request); err != nil || req.Topics[0].Partitions[0].WindowBytes != 4<<20 {
 		t.Errorf("%+v, %v", req, err)
+	}
+	if !req.Topics[0].Partitions[0].HasConsumers {
+		t.Errorf("%+v", req)
 	}
 	var resp FetchResponse
 	if err := resp.Decode(version, response); err != nil || resp.Topics[0].Partitions[0].Tags.Covers != (OffsetRange{7, 9}) {

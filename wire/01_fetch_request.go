@@ -49,6 +49,10 @@ type FetchRequestPartition struct {
 	// WindowBytes (17+, tagPipelining) is how many bytes of records the leader may have in flight to a follower beyond
 	// FetchOffset. With 0 the leader responds once, from FetchOffset.
 	WindowBytes int32
+
+	// HasConsumers (17+, tagConsumers) says that consumers fetch the partition from this follower, so that the leader should
+	// send its high watermark without waiting for further records.
+	HasConsumers bool
 }
 
 // tagPipelining is the tag of StreamBus's own partition fields in Fetch requests and responses, which only brokers
@@ -63,6 +67,9 @@ const tagErased = 10002
 
 // tagReplicated is the tag of FetchResponseTags.Replicated, another StreamBus extension.
 const tagReplicated = 10003
+
+// tagConsumers is the tag of FetchRequestPartition.HasConsumers, another StreamBus extension. It has no content.
+const tagConsumers = 10004
 
 // FetchRequestForgottenTopic lists partitions to remove from the fetch session.
 type FetchRequestForgottenTopic struct {
@@ -222,6 +229,8 @@ func (p *FetchRequestPartition) readTags(rd *prim.Reader, version int16) {
 			p.HighWatermark = rd.Int64()
 		case tag == tagPipelining:
 			p.WindowBytes = rd.Int32()
+		case tag == tagConsumers && size == 0:
+			p.HasConsumers = true
 		default:
 			rd.Span(size)
 		}
@@ -364,6 +373,10 @@ func (p *FetchRequestPartition) appendTags(dst []byte, version int16, flexible b
 		dst[at]++
 		dst = append(prim.AppendUvarint(dst, tagPipelining), 4)
 		dst = prim.AppendInt32(dst, p.WindowBytes)
+	}
+	if version >= 17 && p.HasConsumers {
+		dst[at]++
+		dst = append(prim.AppendUvarint(dst, tagConsumers), 0)
 	}
 	return dst
 }

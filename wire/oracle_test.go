@@ -160,12 +160,13 @@ var absentInKmsg = map[string]bool{
 
 // extensionFields lists StreamBus's own tagged fields, which kmsg skips.
 var extensionFields = map[string]bool{
-	"WriteTxnMarkersRequest.Number":     true,
-	"FetchRequestPartition.WindowBytes": true,
-	"FetchResponseTags.Covers":          true,
-	"FetchResponseTags.Replicated":      true,
-	"FetchResponseTags.Producers":       true,
-	"FetchResponseTags.Erased":          true,
+	"WriteTxnMarkersRequest.Number":      true,
+	"FetchRequestPartition.WindowBytes":  true,
+	"FetchRequestPartition.HasConsumers": true,
+	"FetchResponseTags.Covers":           true,
+	"FetchResponseTags.Replicated":       true,
+	"FetchResponseTags.Producers":        true,
+	"FetchResponseTags.Erased":           true,
 
 	"AlterPartitionReassignmentsRequest.Planned":         true,
 	"DescribeClusterRequest.ChecksRetries":               true,

@@ -286,6 +286,8 @@ func (r *replica) UpdateLogStart(_ batch.Epoch, at batch.Offset) {
 	}
 }
 
+func (r *replica) ReportConsumers() bool { return false } // no consumer reads from a follower
+
 func (r *replica) SetLeaderUnreadable(batch.Epoch, bool) bool { return false } // only health reads it
 
 func (r *replica) AwaitFlush(end batch.Offset) bool {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -79,4 +80,29 @@ func TestNearestReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	read(1)
+}
+
+// No replica fetch times out during this test, so a follower learns of the last commit only if the leader tells it.
+func TestAFollowerServesTheLastRecord(t *testing.T) {
+	t.Parallel()
+	c := harness.StartOrders(t, []int32{1, 2, 3}, "replica.fetch.wait.max.ms=600000", "replica.lag.time.max.ms=1200000")
+	ctx, cl := harness.Context(t), c.Client(kgo.DefaultProduceTopic("orders"))
+	m, err := kadm.NewClient(cl).Metadata(ctx, "orders")
+	harness.Must(t, err)
+	follower := cl.Broker(int(m.Topics["orders"].Partitions[0].Leader%3 + 1))
+	fetch := func(offset int64) kmsg.FetchResponseTopicPartition {
+		r, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		asked.PartitionMaxBytes, asked.FetchOffset = 1<<20, offset
+		r.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID,
+			Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+		resp, err := r.RequestWith(ctx, follower)
+		harness.Must(t, err)
+		return resp.Topics[0].Partitions[0]
+	}
+	testenv.Eventually(t, "the follower serves a consumer", func() bool { return fetch(0).ErrorCode == 0 })
+	for range 3 {
+		record, err := cl.ProduceSync(ctx, kgo.StringRecord("v")).First()
+		harness.Must(t, err)
+		testenv.Eventually(t, "the follower serves the record", func() bool { return len(fetch(record.Offset).RecordBatches) > 0 })
+	}
 }

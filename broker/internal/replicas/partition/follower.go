@@ -60,6 +60,18 @@ func (p *Partition) LeaderUnreadable() bool {
 	return epoch != nil && *epoch == p.Role().Epoch
 }
 
+// consumerReports is how many fetches to the leader report a consumer after its last read. A count needs no clock, and does not
+// expire while the partition is idle. It is large enough for a consumer that pauses between its reads of a busy partition.
+const consumerReports = 1000
+
+// NoteConsumer records that a consumer has read from this replica.
+func (f Follower) NoteConsumer() { f.consumerCredit.Store(consumerReports) }
+
+// ReportConsumers returns whether the next fetch should tell the leader that this replica has consumers.
+func (f Follower) ReportConsumers() bool {
+	return f.consumerCredit.Load() > 0 && f.consumerCredit.Add(-1) >= 0
+}
+
 // Receive is the function Receive for this replica. The engine borrows the batches' memory, with one reference to buf
 // for each batch. If buf is nil, the caller must never modify batches.
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {

@@ -23,6 +23,7 @@ type Partition struct {
 
 	unsettledSince atomic.Pointer[time.Time]   // see Leader.UnsettledSince
 	unreadableIn   atomic.Pointer[batch.Epoch] // see Follower.SetLeaderUnreadable
+	consumerCredit atomic.Int32                // see Follower.NoteConsumer
 
 	Traffic       Traffic
 	verifications verifications

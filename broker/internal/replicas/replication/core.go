@@ -57,6 +57,7 @@ type Replica interface {
 	Erased() (engine.Erased, bool)
 	Err() error
 	Blank() bool
+	ReportConsumers() bool
 
 	Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error
 	UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.Offset)
@@ -243,6 +244,7 @@ func (c *Core) Request() *wire.FetchRequest {
 			PartitionIndex: r.id.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End),
 			LastFetchedEpoch:  int32(pos.LastEpoch),
 			PartitionMaxBytes: int32(c.maxBytes(r)), LogStartOffset: int64(r.start), WindowBytes: int32(c.window(r)),
+			HasConsumers: r.ReportConsumers(),
 		})
 	}
 	for _, at := range c.removed {

@@ -40,6 +40,13 @@
 // or new leader epoch returns the partition to a probe. A throttled partition only probes. A leader of a release
 // without pipelining ignores the window, and treats every fetch as a probe.
 //
+// # Consumers on a follower
+//
+// A follower serves consumers up to the high watermark that it knows, which normally arrives with the next records. While
+// it has consumers, its acknowledgements say so (wire.FetchRequestPartition.HasConsumers), and the leader then sends a new
+// high watermark after a short delay even without records. Doing that for all followers would cost a second response for
+// every batch of a quiet cluster.
+//
 // # Producer state
 //
 // A follower that restarts its log at the leader's start offset never sees the batches below it, which producers may

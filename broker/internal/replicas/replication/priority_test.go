@@ -13,8 +13,9 @@ import (
 
 // led is a partition of broker 1 whose records take one byte each.
 type led struct {
-	isr []int32
-	log ledLog
+	isr  []int32
+	log  ledLog
+	high batch.Offset
 }
 
 type ledLog struct {
@@ -30,7 +31,7 @@ func (p *led) Role() *partition.Role {
 }
 func (p *led) History() partition.History         { return p.log }
 func (*led) Err() error                           { return nil }
-func (*led) HighWatermark() batch.Offset          { return 0 }
+func (p *led) HighWatermark() batch.Offset        { return p.high }
 func (*led) Replicated() batch.Offset             { return 0 }
 func (*led) ProducerSnapshot(batch.Offset) []byte { return nil }
 func (*led) Erased() (engine.Erased, bool)        { return engine.Erased{}, false }
@@ -65,9 +66,9 @@ func (*leader) Read(p *led, _ batch.Epoch, from batch.Offset, maxBytes int) (int
 func TestPartitionsBelowMinISRAreSentFirst(t *testing.T) {
 	healthy, below, member := []int32{1, 3}, []int32{1}, []int32{1, 2}
 	l := &leader{all: []*led{
-		{healthy, ledLog{end: 150}}, {healthy, ledLog{end: 1}},
-		{below, ledLog{end: 1000}}, {below, ledLog{end: 200}}, {below, ledLog{end: 5}},
-		{member, ledLog{end: 200}},
+		{isr: healthy, log: ledLog{end: 150}}, {isr: healthy, log: ledLog{end: 1}},
+		{isr: below, log: ledLog{end: 1000}}, {isr: below, log: ledLog{end: 200}}, {isr: below, log: ledLog{end: 5}},
+		{isr: member, log: ledLog{end: 200}},
 	}}
 	topic := wire.FetchRequestTopic{}
 	for index := range l.all {

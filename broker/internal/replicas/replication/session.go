@@ -63,6 +63,7 @@ type Session[P Source] struct {
 	refusals   []refusal[P]           // not sent yet
 	ready      []ranked[P]            // the buffer of takeReady
 	fills      uint64                 // calls of Fill
+	awaited    bool                   // see ConsumersWait
 	closed     bool
 }
 
@@ -83,6 +84,7 @@ type sessionPartition[P Source] struct {
 	progress      partition.Progress
 	filled        uint64 // Session.fills when its records were last sent
 	behind        bool   // it is in Session.behind
+	hasConsumers  bool   // on the follower
 	forgotten     bool
 }
 
@@ -101,10 +103,11 @@ func NewSession[P Source](node int32, host Host[P]) *Session[P] {
 }
 
 // Fetch records a follower's positions. The shell calls it on arrival, not at response time, because producers'
-// acknowledgements wait for them. If it returns true, a waiting fetch must call Fill now, to send refusals: producers
-// are blocked until the follower gets them.
-func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFunc) (refused bool) {
+// acknowledgements wait for them. If it returns true, the shell must wake a waiting fetch: either ConsumersWait
+// has become true, or Fill has refusals to send, and producers are blocked until the follower gets them.
+func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFunc) (wake bool) {
 	s.follower = req.ReplicaID
+	wasAwaited := s.awaited
 	for i := range req.ForgottenTopics {
 		for _, index := range req.ForgottenTopics[i].Partitions {
 			if p, err := s.host.Lookup(req.ForgottenTopics[i].TopicID, index); err == nil {
@@ -118,7 +121,7 @@ func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFu
 			s.update(req, t.TopicID, &t.Partitions[j], eligible)
 		}
 	}
-	return len(s.refusals) > 0
+	return len(s.refusals) > 0 || s.awaited != wasAwaited
 }
 
 // update records the position and the window of one partition.
@@ -147,6 +150,7 @@ func (s *Session[P]) update(req *wire.FetchRequest, topic wire.UUID, in *wire.Fe
 	}
 	c.fetched, c.maxBytes, c.start = id, int(in.PartitionMaxBytes), at.Start
 	c.progress.Ack(at.End, int(in.WindowBytes))
+	c.hasConsumers, s.awaited = in.HasConsumers, s.awaited || in.HasConsumers
 	if !c.behind {
 		c.behind, s.behind = true, append(s.behind, c)
 	}
@@ -270,12 +274,13 @@ func (s *Session[P]) send(out *wire.FetchResponse, records Records[P], c *sessio
 	return size
 }
 
-// Behind reports whether the follower may lack the high watermark of a partition.
-func (s *Session[P]) Behind() bool { return len(s.behind) > 0 }
+// ConsumersWait reports whether the follower may lack the high watermark of a partition that consumers fetch from it.
+func (s *Session[P]) ConsumersWait() bool { return s.awaited }
 
 // AddHighWatermarks adds the partitions whose high watermark has advanced, unless the last Fill added their records. The
 // shell calls it before it completes a fetch without records.
 func (s *Session[P]) AddHighWatermarks(out *wire.FetchResponse) {
+	s.awaited = false
 	s.behind = slices.DeleteFunc(s.behind, func(c *sessionPartition[P]) bool {
 		if c.forgotten {
 			return true
@@ -284,6 +289,7 @@ func (s *Session[P]) AddHighWatermarks(out *wire.FetchResponse) {
 			s.add(out, c, 0)
 		}
 		c.behind = c.highWatermark < c.p.History().EndOffset()
+		s.awaited = s.awaited || (c.behind && c.hasConsumers)
 		return !c.behind
 	})
 }

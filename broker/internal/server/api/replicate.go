@@ -154,14 +154,14 @@ func (x *replicaFetch) poll(ctx context.Context) error {
 	}
 }
 
-// highWatermarkDelay bounds how long a follower's consumers wait for the last records of an otherwise idle partition.
-const highWatermarkDelay = 20 * time.Millisecond
+// highWatermarkDelay is how long a high watermark that a follower's consumers need may wait for a response with records.
+const highWatermarkDelay = 10 * time.Millisecond
 
 // waitEnd returns until when to wait for records before checking for high watermark updates.
 func (x *replicaFetch) waitEnd(now time.Time) time.Time {
 	x.feed.mu.Lock()
 	defer x.feed.mu.Unlock()
-	if x.s.FetchFromFollower && x.feed.session.Behind() {
+	if x.feed.session.ConsumersWait() {
 		return now.Add(min(x.deadline.Sub(now), highWatermarkDelay))
 	}
 	return x.deadline
