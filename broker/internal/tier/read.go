@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
@@ -103,6 +104,12 @@ func (r Records) Compact() engine.Span {
 // returns ErrPending, and wakes w later. Under overload it may not, so the caller must also retry on a timer. A result
 // holds records of one object. Errors: ErrPending, ErrStore, the engine's.
 func (l Log) TryRead(from, end batch.Offset, maxBytes int, w Waker) (Records, error) {
+	return l.TryReadWithin(from, end, maxBytes, math.MaxInt, w)
+}
+
+// TryReadWithin is TryRead for a caller that would discard a batch of more than maxBatch bytes. If an object's table shows
+// that the first batch is one, it returns no records instead of downloading it.
+func (l Log) TryReadWithin(from, end batch.Offset, maxBytes, maxBatch int, w Waker) (Records, error) {
 	for {
 		start := l.local.Start() // before the pointer, which then covers everything below it
 		at, tiered := l.pointer()
@@ -110,7 +117,7 @@ func (l Log) TryRead(from, end batch.Offset, maxBytes int, w Waker) (Records, er
 		case tiered && from < at.Start:
 			return Records{}, fmt.Errorf("%w: the log starts at %d, asked for %d", engine.ErrOffsetOutOfRange, at.Start, from)
 		case tiered && from < start:
-			if out, found, err := l.readRemote(at, from, end, start, maxBytes, w); found || err != nil {
+			if out, found, err := l.readRemote(at, from, end, start, maxBytes, maxBatch, w); found || err != nil {
 				return out, err
 			}
 			from = start // there are no records in between
@@ -139,7 +146,7 @@ func (l Log) readLocal(from, end batch.Offset, maxBytes int) (out Records, err e
 }
 
 // readRemote reads from the first object that has a batch at or after from. found is false if there is none.
-func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, maxBytes int,
+func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, maxBytes, maxBatch int,
 	w Waker) (out Records, found bool, err error) {
 	m, err := l.manifest(at, w)
 	if err != nil {
@@ -156,6 +163,9 @@ func (l Log) readRemote(at meta.Pointer, from, end, localStart batch.Offset, max
 		s := slicer{next: from, end: end, room: maxBytes}
 		name, finished := l.name.Log(o), -1
 		for n := t.Find(from); n < len(t.Chunks) && (s.room > 0 || len(s.parts) == 0); n++ {
+			if t.Chunks[n].Size > int64(max(maxBatch, format.ChunkBytes)) { // A chunk of that size is a single batch.
+				break
+			}
 			cached, known := l.r.cache.peek(key{name, n})
 			if cached == nil && len(s.parts) > 0 {
 				break

@@ -149,6 +149,21 @@ func TestCorruptChunkSparesTheNext(t *testing.T) {
 	})
 }
 
+func TestAnOversizedBatchIsNotDownloaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = format.ChunkBytes + 1000
+		log, store := calmWorld(t, 1, size, 16<<20).slowLog(t.Context(), 256<<20)
+		for _, maxBatch := range []int{size - 1, 2 * size} {
+			got, err := await(t.Context(), func(w Waker) (Records, error) { return log.TryReadWithin(0, 1, 1, maxBatch, w) })
+			downloads := len(store.Calls(buckettest.Get, ".log"))
+			if fits := maxBatch > size; err != nil || (got.Size() > 0) != fits || (downloads > 0) != fits {
+				t.Errorf("a limit of %d: %d bytes after %d downloads, %v", maxBatch, got.Size(), downloads, err)
+			}
+		}
+		time.Sleep(time.Hour)
+	})
+}
+
 // The limit on warnings does not apply to the reports.
 func TestReadersReportEveryDefect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

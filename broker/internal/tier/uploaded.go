@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"math"
 
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -14,7 +15,7 @@ func (l Log) ReadUploaded(ctx context.Context, from, end batch.Offset, maxBytes 
 		return nil, nil
 	}
 	records, err := await(ctx, func(w Waker) (Records, error) {
-		records, _, err := l.readRemote(at, from, end, end, maxBytes, w)
+		records, _, err := l.readRemote(at, from, end, end, maxBytes, math.MaxInt, w)
 		return records, err
 	})
 	if err != nil {

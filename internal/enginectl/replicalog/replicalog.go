@@ -163,6 +163,10 @@ type Log interface {
 	// omits those that are not in their segment yet. It does no I/O.
 	BytesFrom(from batch.Offset) (n int64)
 
+	// Oversized returns the size of the first batch that Log.Read would return, if that exceeds maxBytes, and otherwise 0. It
+	// reads at most batch headers, and does not verify them, so the result is a hint.
+	Oversized(from, end batch.Offset, maxBytes int) (size int)
+
 	// Deleted does no I/O.
 	Deleted() engine.Deleted
 

@@ -74,13 +74,13 @@ func TestAFetchReadsItsColdPartitionsTogether(t *testing.T) {
 	}
 }
 
-func TestAFullResponseReadsNoFurtherPartitions(t *testing.T) {
+func TestAFetchReadsOnlyWhatItSends(t *testing.T) {
 	for name, c := range map[string]struct {
-		kib         []int // of each partition's batch
-		sent, reads int
+		kib  []int // of each partition's batch
+		sent int
 	}{
-		"equal batches":  {[]int{15, 15, 15, 15, 15, 15, 15, 15}, 3, 4},
-		"one huge batch": {[]int{1, 60, 1, 1}, 3, 4},
+		"equal batches":  {[]int{15, 15, 15, 15, 15, 15, 15, 15}, 3},
+		"one huge batch": {[]int{1, 60, 1, 1}, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
@@ -103,8 +103,8 @@ func TestAFullResponseReadsNoFurtherPartitions(t *testing.T) {
 			for _, p := range resp.Topics[0].Partitions {
 				sent += min(len(p.Records), 1)
 			}
-			if got := reads() - before; sent != c.sent || got != c.reads {
-				t.Errorf("sent %d batches after %d reads, want %d after %d", sent, got, c.sent, c.reads)
+			if got := reads() - before; sent != c.sent || got != sent {
+				t.Errorf("sent %d batches after %d reads, want %d", sent, got, c.sent)
 			}
 		})
 	}

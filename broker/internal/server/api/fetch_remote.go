@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -33,7 +34,11 @@ func (f *pendingFetch) readRemote(t *topics.Topic, p *partition.Partition, from,
 		return engine.Span{}, nil, nil
 	}
 	log := f.s.Tier.Log(t.Name, t.ID, out.PartitionIndex, p)
-	got, err := log.TryRead(from, upper, min(fits, maxRemoteBytes/4), f.session.waiter.waker())
+	maxBatch := math.MaxInt
+	if f.spans.bytes > 0 {
+		maxBatch = fits
+	}
+	got, err := log.TryReadWithin(from, upper, min(fits, maxRemoteBytes/4), maxBatch, f.session.waiter.waker())
 	if errors.Is(err, tier.ErrPending) {
 		x.pending = true
 		return engine.Span{}, nil, nil
@@ -42,7 +47,7 @@ func (f *pendingFetch) readRemote(t *topics.Topic, p *partition.Partition, from,
 		return engine.Span{}, nil, err
 	}
 	needed := got.Held + len(got.Aborted)*abortedBytes
-	if got.Size() > fits && f.spans.bytes > 0 || !f.reserveRemote(needed) {
+	if got.Size() > maxBatch || !f.reserveRemote(needed) {
 		got.Release()
 		return engine.Span{}, nil, nil
 	}
