@@ -134,8 +134,8 @@ func TestRegistryImport(t *testing.T) {
 			t.Errorf("an unknown ID: %v", err)
 		}
 	}
-	if n := requests.Load(); n != 3 {
-		t.Errorf("%d requests, want those for a schema, its reference and an unknown ID", n)
+	if n := requests.Load(); n != 4 {
+		t.Errorf("%d requests, want those for a schema, its IDs, its reference and an unknown ID", n)
 	}
 }
 

@@ -79,7 +79,7 @@ func (c *Client) Version(ctx context.Context, subject string, version int) (Vers
 func (c *Client) SchemaByID(ctx context.Context, id, subject string) (Version, error) {
 	n, err := strconv.Atoi(id)
 	if err != nil {
-		return c.schemaAt(ctx, "/schemas/guids/"+url.PathEscape(id))
+		return c.schemaByGUID(ctx, id, ContextOf(subject))
 	}
 	path := "/schemas/ids/" + id
 	v, err := c.schemaAt(ctx, path+"?subject="+url.QueryEscape(subject))
@@ -87,6 +87,34 @@ func (c *Client) SchemaByID(ctx context.Context, id, subject string) (Version, e
 		v, err = c.schemaAt(ctx, path)
 	}
 	v.ID, v.Subject = n, cmp.Or(v.Subject, ContextOf(subject))
+	return v, err
+}
+
+// schemaByGUID returns a schema with its ID, for which Confluent's API needs a second request. The schema can have an ID
+// in each context, and the one of the preferred context wins. The ID stays 0 if the registry does not disclose it.
+func (c *Client) schemaByGUID(ctx context.Context, guid, preferred string) (Version, error) {
+	path := "/schemas/guids/" + url.PathEscape(guid)
+	v, err := c.schemaAt(ctx, path)
+	if err != nil {
+		return v, err
+	}
+	var ids []struct {
+		Context string `json:"context"`
+		ID      int    `json:"id"`
+	}
+	err = c.Call(ctx, http.MethodGet, path+"/ids", nil, &ids)
+	if HasStatus(err, http.StatusNotFound) || HasStatus(err, http.StatusForbidden) {
+		return v, nil
+	}
+	for i, found := range ids {
+		prefix := ""
+		if name := strings.TrimPrefix(found.Context, "."); name != "" {
+			prefix = ":." + name + ":"
+		}
+		if i == 0 || prefix == preferred {
+			v.ID, v.Subject = found.ID, prefix
+		}
+	}
 	return v, err
 }
 

@@ -87,6 +87,7 @@ func TestContextsAndRemovals(t *testing.T) {
 		{"GET /schemas/ids/1?subject=c", "", `200 {"subject":":.x:c","version":1,"id":1,"guid":"` + guid},
 		{"GET /schemas/ids/1?subject=unknown", "", `200 {"subject":"a","version":1,`},
 		{"GET /schemas/ids/1", "", `200 {"id":1,`},
+		{"GET /schemas/guids/" + guid, "", `200 {"guid":"` + guid},
 		{"GET /schemas/guids/" + guid + "/ids", "", `[{"context":".","id":2},{"context":".x","id":1}]`},
 		{"GET /schemas/guids/1" + guid[1:] + "/ids", "", `200 []`},
 		{"GET /schemas?ruleType=CEL", "", `200 [{"subject":"r"`},

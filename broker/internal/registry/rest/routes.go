@@ -166,7 +166,10 @@ func schemaByGUID(c *call) (any, error) {
 	if err != nil {
 		return nil, registry.Errorf(registry.SchemaNotFound, "Schema not found: %v", err)
 	}
-	return c.anonymous(c.ByGUID(c.Context(), guid))
+	out, err := c.anonymous(c.ByGUID(c.Context(), guid))
+	// A GUID has an ID in each of its contexts, so Confluent's registry leaves them to idsOfGUID.
+	out.ID = nil
+	return out, err
 }
 
 func idsOfGUID(c *call) (any, error) {
