@@ -133,6 +133,7 @@ var table = slices.Concat(
 	setting(Producer, "batch.size", number),
 	setting(Producer, "max.in.flight.requests.per.connection max.in.flight", number),
 	setting(Producer, "delivery.timeout.ms message.timeout.ms", number),
+	each(definition{group: Producer}, "partitioner"),
 
 	setting(Consumer, "fetch.min.bytes", number),
 	setting(Consumer, "fetch.max.bytes", number),
@@ -153,7 +154,7 @@ var table = slices.Concat(
 		connections.max.idle.ms max.poll.interval.ms session.timeout.ms heartbeat.interval.ms reconnect.backoff.ms
 		reconnect.backoff.max.ms socket.timeout.ms socket.connection.setup.timeout.ms socket.connection.setup.timeout.max.ms`),
 	each(definition{noEffect: "the client uses Go's resolver"}, "client.dns.lookup broker.address.family"),
-	each(definition{noEffect: "the client hashes keys like Java's default partitioner"}, "partitioner.class partitioner"),
+	each(definition{noEffect: "the client runs no Java classes"}, "partitioner.class"),
 	each(definition{noEffect: "the command or its script names the groups"}, "group.id group.instance.id"),
 	each(definition{noEffect: "the --schema-registry flags configure the registry"},
 		"schema.registry.url basic.auth.credentials.source basic.auth.user.info schema.registry.basic.auth.user.info"),

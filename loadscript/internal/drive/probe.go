@@ -271,7 +271,10 @@ func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
 			key, keyed = g.Keys.Member([]byte{}, g.Values.Document(r.Value))
 		}
 		if keyed {
-			r.Key, r.Partition = key, gen.Partition(key, sh.topic.partitions)
+			r.Key = key
+		}
+		if partition, hashed := gen.Place(sh.flow, r.Key, sh.topic.partitions); hashed {
+			r.Partition = partition
 		} else {
 			r.Partition = int32(next % uint32(sh.topic.partitions))
 			next++

@@ -392,14 +392,13 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		value = nil
 	}
 	stampHeader := !sh.flow.NoStamps && (!sh.generators.Values.Stamped() || len(value) < stamps.Size)
-	var partition int32
-	if keyed {
-		partition = gen.Partition(key, sh.topic.partitions)
-		if sh.byKey && sh.replay == nil {
-			p = sh.clients[gen.Partition(key, int32(len(sh.clients)))]
-		}
-	} else {
+	if !keyed {
 		key = nil
+	} else if sh.byKey && sh.replay == nil {
+		p = sh.clients[gen.Partition(key, int32(len(sh.clients)))]
+	}
+	partition, hashed := gen.Place(sh.flow, key, sh.topic.partitions)
+	if !hashed {
 		size := len(buf) - stamps.Size
 		if stampHeader {
 			size += len(stamps.Header) + stamps.Size

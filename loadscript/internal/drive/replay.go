@@ -60,8 +60,10 @@ func newReplayer(flow *plan.Produce, generators *gen.Records) *replayer {
 
 // partition returns the partition of the current record, whose key is given.
 func (r *replayer) partition(key []byte, partitions int32) int32 {
-	if r.flow.Replay.ByKey && key != nil {
-		return gen.Partition(key, partitions)
+	if r.flow.Replay.ByKey {
+		if partition, hashed := gen.Place(r.flow, key, partitions); hashed {
+			return partition
+		}
 	}
 	return r.cursor.Record().Partition % partitions
 }

@@ -25,7 +25,7 @@ const (
 	checkedBytes   = 4 << 20
 )
 
-// topicCheck compares every flow of a plan with its topic, before any of them sends.
+// topicCheck compares the flows of a plan with their topics, before any of them sends.
 type topicCheck struct {
 	opts      Options
 	clusterID string
@@ -87,20 +87,55 @@ func writers(s *plan.Scenario) (list []writer) {
 func (c *topicCheck) run(p *plan.Plan) error {
 	c.warnings = map[*plan.Scenario][]report.Warning{}
 	for i := range p.Scenarios {
-		for _, w := range writers(&p.Scenarios[i]) {
-			if r := p.Scenarios[i].Produce[w.source].Replay; r != nil && r.SchemaDependent != "" && !c.isSource(r) {
+		s := &p.Scenarios[i]
+		var topics []string
+		byTopic := map[string][]writer{}
+		for _, w := range writers(s) {
+			if r := s.Produce[w.source].Replay; r != nil && r.SchemaDependent != "" && !c.isSource(r) {
 				return fmt.Errorf("%w: nothing was sent, because the capture has no schemas of topic %s, and if its IDs mean others in "+
 					"this registry, the originals of %q remain: capture with the --schema-registry of its cluster, "+
 					"or pass --trust-schema-ids if this registry has the same IDs", setup.ErrMismatch, r.Topic, r.SchemaDependent)
 			}
-			if err := c.check(&p.Scenarios[i], w); err != nil {
+			if byTopic[w.topic] == nil {
+				topics = append(topics, w.topic)
+			}
+			byTopic[w.topic] = append(byTopic[w.topic], w)
+		}
+		for _, topic := range topics {
+			if err := c.checkTopic(s, byTopic[topic]); err != nil {
 				return fmt.Errorf("%w: nothing was sent, because of topic %s: %w; --skip-topic-check sends the records anyway",
-					setup.ErrMismatch, w.topic, err)
+					setup.ErrMismatch, topic, err)
 			}
 		}
 	}
 	return nil
 }
+
+// checkTopic judges the writers of one topic together. A minority of their records may be in another format, because a
+// test can send malformed records on purpose. No writer may misplace keys.
+func (c *topicCheck) checkTopic(s *plan.Scenario, list []writer) error {
+	var total, malformed float64
+	var reason error
+	for _, w := range list {
+		share := s.ShareOf(w.source)
+		total += share
+		err := c.check(s, w)
+		if errors.As(err, new(formatError)) {
+			malformed, reason = malformed+share, cmp.Or(reason, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	if reason == nil || 2*malformed >= total {
+		return reason
+	}
+	c.opts.Note("%s of the records do not fit topic %s, and are sent as a test of malformed records; %v",
+		plan.FormatPercent(malformed/total), list[0].topic, reason)
+	return nil
+}
+
+// formatError says that a topic's consumers cannot read a writer's records.
+type formatError struct{ error }
 
 func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	flow, held := &s.Produce[w.source], c.profiles[w.topic]
@@ -138,8 +173,14 @@ func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	if !exists {
 		return nil
 	}
-	return cmp.Or(topiccheck.CheckFormat(sent, held), topiccheck.CheckPlacement(sent, held, max(existing.Partitions, 1)),
-		c.checkRegistry(w.topic, samples, sent, held))
+	byKey := flow.UsesHash() && partitions == existing.Partitions
+	if err := topiccheck.CheckPlacement(sent, held, max(existing.Partitions, 1), byKey); err != nil {
+		return err
+	}
+	if err := topiccheck.CheckFormat(sent, held); err != nil {
+		return formatError{err}
+	}
+	return c.checkRegistry(w.topic, samples, sent, held)
 }
 
 // checkReplay refuses captured partitions and schema IDs that mean something else in the destination.
@@ -172,10 +213,10 @@ func (c *topicCheck) checkRegistry(topic string, samples []capture.Record, sent,
 				return fmt.Errorf("subject %s: %w", subject, err)
 			}
 			if registered {
-				return fmt.Errorf("it has the subject %s, but the flow sends %s: use gen.schema(subject = %[1]q)", subject, sentFormat)
+				return formatError{fmt.Errorf("it has the subject %s, but the flow sends %s: use gen.schema(subject = %[1]q)", subject, sentFormat)}
 			}
 		} else if expected && sentFormat == topiccheck.Registered && !c.decodesAny(subject, part, samples) {
-			return fmt.Errorf("the registry's schemas do not decode the flow's %ss, whose IDs may be those of another registry", part)
+			return formatError{fmt.Errorf("the registry's schemas do not decode the flow's %ss, whose IDs may be those of another registry", part)}
 		}
 	}
 	return nil
@@ -210,7 +251,7 @@ func sampleRecords(s *plan.Scenario, w writer, partitions int32) (samples []capt
 			key, keyed = g.Keys.Member(key, g.Values.Document(r.Value))
 		}
 		if keyed {
-			r.Key, r.Partition = key, gen.Partition(key, partitions)
+			r.Key, r.Partition = key, gen.PartitionBy(flow.Hash, key, partitions)
 		}
 		if flow.Pinned {
 			r.Partition = int32(flow.Partition)

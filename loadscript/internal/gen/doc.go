@@ -5,7 +5,7 @@
 //
 //	G1  A value has exactly the planned size, stamp included. Only JSON and templates whose own text is longer
 //	    exceed it, because truncation would break them.
-//	G2  Partition(key, n) matches the default partitioner of Kafka's Java client.
+//	G2  Place matches the partitioners of Kafka's Java client, librdkafka and Sarama.
 //	G3  Generating a value or key does not allocate once the buffer fits the longest one. Protobuf or JSON Schema that is
 //	    encoded per record is the exception, as are strings with escapes that are encoded or shared.
 //	G4  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.

@@ -23,6 +23,7 @@ type Defaults struct {
 	Acks            string
 	NoIdempotence   bool
 	Compression     string
+	Hash            Hash
 	Linger          time.Duration
 	BatchBytes      int
 	InFlight        int
@@ -66,6 +67,9 @@ func (p *Produce) ClientSettings() string {
 	}
 	if p.Keyless() && p.Partitioner == Rotate {
 		s += ", rotating partitions"
+	}
+	if p.Hash != "" && p.UsesHash() {
+		s += ", partitioner " + string(p.Hash)
 	}
 	if p.Timestamps != nil {
 		s += ", timestamps " + p.Timestamps.String()
@@ -119,7 +123,10 @@ func (c *flowChecker) producerSettings(p *Produce) {
 			text.Plural(n, "partition")), "partition = 0")
 	}
 	if p.Partitioner != "" && !p.UsesPartitioner() {
-		c.add(p.Pos, "partitioner", "the partitioner places only records without a key or a partition: remove it", "")
+		c.add(p.Pos, "partitioner", "this partitioner places only records without a key or a partition: remove it", "")
+	}
+	if p.Hash != "" && p.Pinned {
+		c.add(p.Pos, "partitioner", "partition already places all records: remove one of the two", "")
 	}
 	if p.Timestamps != nil && p.Timestamps.Problem() != "" {
 		c.add(p.Pos, "timestamp", p.Timestamps.Problem(), `timestamp = "-5m"`)

@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // The partitioners of records without a key.
 const (
@@ -9,6 +12,27 @@ const (
 	// Rotate takes the next partition after each batch, so that even a light load keeps all of them busy.
 	Rotate = "rotate"
 )
+
+// Hash says how keys choose their partitions, by the name of librdkafka's partitioner. The empty one is Murmur2.
+type Hash string
+
+// The default hashes of Kafka's Java client, librdkafka and Sarama. Each leaves records without a key to Sticky or Rotate.
+const (
+	Murmur2 Hash = "murmur2_random"
+	CRC32   Hash = "consistent_random"
+	FNV1a   Hash = "fnv1a_random"
+)
+
+// HashChoices are the names of all hashes.
+var HashChoices = []string{string(Murmur2), string(CRC32), string(FNV1a), "murmur2", "consistent", "fnv1a"}
+
+// HashesNullKeys reports whether the flow's records without a key all go to the partition of the empty key.
+func (p *Produce) HashesNullKeys() bool {
+	return p.Hash != "" && p.Partitioner == "" && !strings.HasSuffix(string(p.Hash), "_random")
+}
+
+// UsesHash reports whether a record's key chooses its partition.
+func (p *Produce) UsesHash() bool { return !p.Pinned && (p.Replay == nil || p.Replay.ByKey) }
 
 // JavaBatchSize is the Java client's default batch.size.
 const JavaBatchSize = 16 << 10
@@ -21,7 +45,8 @@ func (p *Produce) Keyless() bool {
 // UsesPartitioner reports whether the partitioner may place some of the flow's records. A field or a generator can yield
 // a null key.
 func (p *Produce) UsesPartitioner() bool {
-	return !p.Pinned && p.Replay == nil && slices.Contains([]string{"", "none", "field", "generated"}, p.Key.Kind)
+	return !p.Pinned && p.Replay == nil && !p.HashesNullKeys() &&
+		slices.Contains([]string{"", "none", "field", "generated"}, p.Key.Kind)
 }
 
 // WithPartitioners returns a copy of the plan in which each flow that needs a partitioner has one. That is Sticky, unless

@@ -129,6 +129,8 @@ type Produce struct {
 
 	// Partitioner is Sticky or Rotate. If it is empty, the run chooses: see WithPartitioners.
 	Partitioner string `json:"partitioner,omitempty"`
+	// Hash places the records that have a key.
+	Hash Hash `json:"hash,omitempty"`
 	// JavaBatch says that BatchBytes is the Java client's batch.size, which counts compressed bytes, and also sets how long
 	// Sticky stays on a partition.
 	JavaBatch bool `json:"java_batch,omitempty"`

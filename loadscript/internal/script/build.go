@@ -100,7 +100,19 @@ func (c *call) producer() *plan.Produce {
 		Headers:     arg[[]plan.Header](c, "headers"),
 		Transaction: arg[*plan.Txn](c, "transaction"),
 		ClientID:    arg[string](c, "client_id"),
+		Hash:        c.hash(),
 	}
+}
+
+const hashDoc = `the hash of the keys: "murmur2_random" as in the Java client, "consistent_random" as in librdkafka, ` +
+	`or "fnv1a_random" as in Sarama`
+
+// hash returns the call's partitioner, if that is a hash.
+func (c *call) hash() plan.Hash {
+	if name := arg[string](c, "partitioner"); slices.Contains(plan.HashChoices, name) {
+		return plan.Hash(name)
+	}
+	return ""
 }
 
 // completeProducer links a flow's generators, and applies the defaults of its client.
@@ -113,7 +125,10 @@ func (c *call) completeProducer(p *plan.Produce) {
 func buildProduce(c *call) (any, error) {
 	p := c.producer()
 	p.Pinned, p.Partition = c.has("partition"), arg[int](c, "partition")
-	p.Partitioner, p.Timestamps = arg[string](c, "partitioner"), arg[*plan.Timestamps](c, "timestamp")
+	p.Timestamps = arg[*plan.Timestamps](c, "timestamp")
+	if p.Hash == "" {
+		p.Partitioner = arg[string](c, "partitioner")
+	}
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
 	}

@@ -122,9 +122,10 @@ var scenarioTables = []*Builtin{
 			{Name: "partition", Type: optional(intRange(0, plan.MaxPartitions-1)), Default: starlark.None,
 				Doc: "send all records to this partition; None: by key, or by the partitioner", Example: "0"},
 			clientIDParam,
-			{Name: "partitioner", Type: optional(choice("partitioner", []string{plan.Sticky, plan.Rotate})), Default: starlark.None,
-				Doc: "for records without a key: change the partition after 16KiB, as the Java client does, or after each batch; " +
-					`None: "sticky", unless the test needs every partition, as with faults, watch(…) or replies(…)`},
+			{Name: "partitioner", Type: optional(choice("partitioner", append([]string{plan.Sticky, plan.Rotate}, plan.HashChoices...))),
+				Default: starlark.None,
+				Doc: hashDoc + `; or, for records without a key, "sticky" to change the partition after 16KiB, or "rotate" after each batch; ` +
+					`None: as the Java client, but "rotate" if the test needs every partition, as with faults, watch(…) or replies(…)`},
 			{Name: "timestamp", Type: optional(typeTimestamps), Default: starlark.None,
 				Doc: `event time, relative to the send time: a duration such as "-5m", or timestamps.…; gen.now() follows it; None: the send time`},
 		},

@@ -28,6 +28,9 @@ func (c *call) producerDefaults(p *plan.Produce) {
 	fallBack(c, "compression", &p.Compression, d.Compression)
 	fallBack(c, "linger", &p.Linger, d.Linger)
 	fallBack(c, "client_id", &p.ClientID, d.ProducerID)
+	if !p.Pinned {
+		p.Hash = cmp.Or(p.Hash, d.Hash)
+	}
 	if d.BatchBytes > 0 { // the Java client sends a larger record in a batch of its own
 		fallBack(c, "batch", &p.BatchBytes, max(d.BatchBytes, p.SmallestBatch()))
 		p.JavaBatch = !c.has("batch")

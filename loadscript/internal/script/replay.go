@@ -35,13 +35,17 @@ var replayTables = []*Builtin{{
 		{Name: "timestamps", Type: choice("timestamps", plan.TimestampChoices), Default: starlark.String("now"),
 			Doc: "the send time, the recorded timestamp, or the recorded one shifted so that the capture begins with the load"},
 		{Name: "shift", Type: optional(typeSkew), Default: starlark.None, Doc: `added to each timestamp; it makes "recorded" the default`},
-		{Name: "partitioner", Type: optional(choice("partitioner", []string{"recorded", "key"})), Default: starlark.None,
-			Doc: `keep each record's partition, or hash its key as the Java client does; None: "recorded", unless the keys change`},
+		{Name: "partitioner", Type: optional(choice("partitioner", append([]string{"recorded", "key"}, plan.HashChoices...))),
+			Default: starlark.None,
+			Doc: `"recorded" keeps each record's partition, and "key" hashes its key, by default as the Java client does; or ` + hashDoc +
+				`; None: "recorded", unless the keys change`},
 		{Name: "fields", Type: optional(typeNamedValues), Default: starlark.None,
-			Doc: `generators or constants that replace fields of the values, by paths such as "customer.email"`},
+			Doc: `generators or constants that replace fields of the values, by paths such as "customer.email"; ` +
+				`only gen.email() and gen.name() are checked as mask is`},
 		{Name: "mask", Type: optional(&argType{name: "paths", want: wantMask, example: `["value.email"]`, unpack: unpackMask}),
 			Default: starlark.None, Example: "None",
-			Doc: `personal data to replace by pseudonyms, such as ["value.customer.email", "key", "header.user"]`},
+			Doc: `personal data to replace by pseudonyms, such as ["value.customer.email", "key", "header.user"]; ` +
+				`"value.zip=shape" keeps the positions of digits and letters`},
 		{Name: "schema", Type: optional(typeValue), Default: starlark.None, Example: "None",
 			Doc: `gen.schema(subject = "…"), the subject of the values' schemas, if it has another name or the capture lacks them`},
 		{Name: "key", Type: typeKey, Default: starlark.None, Example: "gen.uuid()",
@@ -205,7 +209,7 @@ func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay
 		Topic: from, ClusterID: index.Source.ClusterID, IntoCaptured: index.Topics[to] != nil || index.Source.Partitions[to] > 0,
 		Partitions: int(index.Topics[from].Partitions), AtLeast: index.Kcat, FirstMs: index.First, LastMs: index.Last,
 		Speed: arg[float64](c, "speed"), Timestamps: arg[string](c, "timestamps"), Shift: arg[time.Duration](c, "shift"),
-		ByKey: arg[string](c, "partitioner") == "key", KeepPartitions: arg[string](c, "partitioner") == "recorded",
+		ByKey: arg[string](c, "partitioner") == "key" || c.hash() != "", KeepPartitions: arg[string](c, "partitioner") == "recorded",
 		Mask: arg[[]string](c, "mask"), HasSchemas: len(index.Metadata[from].Schemas) > 0,
 	}
 	settings := index.Metadata[from].Settings

@@ -47,6 +47,7 @@ func TestTimestampAndPartitionerErrors(t *testing.T) {
 		`timestamp = timestamps.mix({"0s": 1, "1s": float("nan")})`: "a number above 0",
 		`partitioner = "rotate", key = keys.uniform(9)`:             "only records without a key",
 		`partitioner = "sticky", partition = 0`:                     "only records without a key",
+		`partitioner = "fnv1a", partition = 0`:                      "already places all records",
 	} {
 		if _, err := evaluate(t, nil, "", args); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", args, err, want)

@@ -6,11 +6,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 // Format is the encoding of a key or value, as far as its bytes show it.
@@ -125,33 +125,61 @@ func (p *Profile) allKeys(placed func(key []byte, partition int32) bool) bool {
 	return true
 }
 
-// murmur2 reports whether each key is where the Java client puts it with one of two partition counts.
-func (p *Profile) murmur2(n, m int32) bool {
-	return p.allKeys(func(key []byte, at int32) bool { return at == gen.Partition(key, n) || at == gen.Partition(key, m) })
+// clients holds the default hashes of the common clients.
+var clients = []struct {
+	name string
+	hash plan.Hash
+}{{"the Java client", plan.Murmur2}, {"librdkafka", plan.CRC32}, {"Sarama", plan.FNV1a}}
+
+// hashedBy reports whether each key is where a hash puts it with one of two partition counts.
+func (p *Profile) hashedBy(hash plan.Hash, n, m int32) bool {
+	return p.allKeys(func(key []byte, at int32) bool {
+		return at == gen.PartitionBy(hash, key, n) || at == gen.PartitionBy(hash, key, m)
+	})
 }
 
-// Hashed reports whether the keys are where the Java client or librdkafka puts them among that many partitions.
+// everHashedBy is hashedBy for a topic that may have had fewer partitions when some of its records were written.
+func (p *Profile) everHashedBy(hash plan.Hash, partitions int32) bool {
+	for earlier := range partitions {
+		if p.hashedBy(hash, partitions, earlier+1) {
+			return true
+		}
+	}
+	return false
+}
+
+// Hashed reports whether the keys are where one of the common clients puts them among that many partitions.
 func (p *Profile) Hashed(partitions int32) bool {
-	return p.murmur2(partitions, partitions) ||
-		p.allKeys(func(key []byte, at int32) bool { return uint32(at) == crc32.ChecksumIEEE(key)%uint32(partitions) })
+	for _, c := range clients {
+		if p.hashedBy(c.hash, partitions, partitions) {
+			return true
+		}
+	}
+	return false
 }
 
 // CheckPlacement refuses a flow that puts keys into other partitions than the topic's producers do. That breaks the
-// order of a key, compaction and joins.
-func CheckPlacement(flow, topic *Profile, partitions int32) error {
+// order of a key, compaction and joins. byKey says that the flow hashes its keys over the topic's partitions.
+func CheckPlacement(flow, topic *Profile, partitions int32, byKey bool) error {
 	if topic.scattered {
 		return nil
 	}
-	if flow.murmur2(partitions, partitions) {
-		// The topic may have had fewer partitions when some of its records were written.
-		for earlier := range partitions {
-			if topic.murmur2(partitions, earlier+1) {
-				return nil
-			}
+	advice := "use other keys"
+	for _, c := range clients {
+		if !topic.everHashedBy(c.hash, partitions) {
+			continue
 		}
-	} else if len(topic.partitions) >= minKeys && topic.murmur2(partitions, partitions) {
-		return fmt.Errorf("its keys are hashed over %d partitions as by the Java client, but the flow's are not: "+
-			`omit partition, or use replay(…, partitioner = "key")`, partitions)
+		if flow.hashedBy(c.hash, partitions, partitions) {
+			return nil
+		}
+		if len(topic.partitions) < minKeys {
+			continue
+		}
+		if !byKey && c.hash == plan.Murmur2 && topic.hashedBy(c.hash, partitions, partitions) {
+			return fmt.Errorf("its keys are hashed over %d partitions as by the Java client, but the flow's are not: "+
+				`omit partition, or use replay(…, partitioner = "key")`, partitions)
+		}
+		advice = fmt.Sprintf("they hash keys as %s does, so write partitioner = %q", c.name, c.hash)
 	}
 	moved := 0
 	for key, to := range flow.partitions {
@@ -160,7 +188,7 @@ func CheckPlacement(flow, topic *Profile, partitions int32) error {
 		}
 	}
 	if moved > 0 {
-		return fmt.Errorf("its producers have put %d of the flow's keys into other partitions than the flow would: use other keys", moved)
+		return fmt.Errorf("its producers have put %d of the flow's keys into other partitions than the flow would: %s", moved, advice)
 	}
 	return nil
 }

@@ -1,12 +1,15 @@
 package topiccheck
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
+	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 func TestFormat(t *testing.T) {
@@ -46,19 +49,26 @@ func TestPlacement(t *testing.T) {
 	java := func(key []byte) int32 { return gen.Partition(key, 12) }
 	three := func(key []byte) int32 { return gen.Partition(key, 3) }
 	librdkafka := func(key []byte) int32 { return int32(crc32.ChecksumIEEE(key) % 12) }
+	sarama := func(key []byte) int32 { return gen.PartitionBy(plan.FNV1a, key, 12) }
+	custom := func(key []byte) int32 { return int32(key[len(key)-1]) % 12 }
 	for name, c := range map[string]struct {
 		flow, topic *Profile
-		fits        bool
+		byKey       bool
+		refusal     string
 	}{
-		"the same partitioner":    {profile("a", java), profile("a", java), true},
-		"a replay of librdkafka":  {profile("a", librdkafka), profile("a", librdkafka), true},
-		"keys of its own":         {profile("b", java), profile("a", librdkafka), true},
-		"added partitions":        {profile("a", java), profile("a", three), true},
-		"keys in any partition":   {profile("a", java), profile("a", librdkafka, three), true},
-		"another partitioner":     {profile("a", java), profile("a", librdkafka), false},
-		"another partition count": {profile("b", three), profile("a", java), false},
+		"the same partitioner":      {profile("a", java), profile("a", java), true, ""},
+		"a replay of librdkafka":    {profile("a", librdkafka), profile("a", librdkafka), false, ""},
+		"keys of its own":           {profile("b", java), profile("a", librdkafka), true, ""},
+		"its own keys and its hash": {profile("b", librdkafka), profile("a", java), true, ""},
+		"added partitions":          {profile("a", java), profile("a", three), true, ""},
+		"keys in any partition":     {profile("a", java), profile("a", librdkafka, three), true, ""},
+		"a topic of librdkafka":     {profile("a", java), profile("a", librdkafka), true, `partitioner = "consistent_random"`},
+		"a topic of Sarama":         {profile("a", java), profile("a", sarama), true, `partitioner = "fnv1a_random"`},
+		"a topic of Java":           {profile("a", sarama), profile("a", java), true, `partitioner = "murmur2_random"`},
+		"a custom partitioner":      {profile("a", java), profile("a", custom), true, "use other keys"},
+		"another partition count":   {profile("b", three), profile("a", java), false, "hashed over 12 partitions"},
 	} {
-		if err := CheckPlacement(c.flow, c.topic, 12); (err == nil) != c.fits {
+		if err := CheckPlacement(c.flow, c.topic, 12, c.byKey); !strings.Contains(fmt.Sprint(err), cmp.Or(c.refusal, "<nil>")) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

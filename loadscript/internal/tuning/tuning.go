@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/internal/client"
@@ -27,6 +29,7 @@ func Defaults(p *client.Properties, d plan.Defaults) plan.Defaults {
 	if v := p.Take("enable.idempotence"); v != "" {
 		d.NoIdempotence = v == "false"
 	}
+	d.Hash = cmp.Or(hash(p), d.Hash)
 	Milliseconds(p, "linger.ms", &d.Linger, 0, time.Minute)
 	Milliseconds(p, "delivery.timeout.ms", &d.DeliveryTimeout, max(time.Second, d.Linger), math.MaxInt64)
 	number(p, "batch.size", &d.BatchBytes, 1, plan.MaxValueBytes)
@@ -40,6 +43,16 @@ func Defaults(p *client.Properties, d plan.Defaults) plan.Defaults {
 	number(p, "fetch.min.bytes", &d.Fetch.MinBytes, 0, response)
 	number(p, "max.partition.fetch.bytes", &d.Fetch.PartitionBytes, 1, response)
 	return d
+}
+
+// hash returns the hash that librdkafka's property names, or "".
+func hash(p *client.Properties) plan.Hash {
+	name := strings.ToLower(p.Take("partitioner"))
+	if !slices.Contains(plan.HashChoices, name) {
+		p.Ignore("loadscript hashes keys with one of "+strings.Join(plan.HashChoices, ", "), "partitioner")
+		return ""
+	}
+	return plan.Hash(name)
 }
 
 // number sets *to to a property's value within the limits, if the file has it.
@@ -80,6 +93,9 @@ func Reconcile(p *client.Properties, d plan.Defaults, built *plan.Plan) {
 			p.Qualify("batch.size", fmt.Sprintf("as %d, so that the largest record fits", f.BatchBytes))
 		}
 	}
+	if d.Hash != "" {
+		reconcileHash(p, d.Hash, producers)
+	}
 	for _, f := range consumers {
 		ids = append(ids, f.ClientID == d.ConsumerID)
 	}
@@ -106,6 +122,16 @@ func Reconcile(p *client.Properties, d plan.Defaults, built *plan.Plan) {
 	count(p, "fetch.min.bytes", overridden, consumers, func(f consume) bool { return f.Fetch.MinBytes == d.Fetch.MinBytes })
 	count(p, "max.partition.fetch.bytes", overridden, consumers,
 		func(f consume) bool { return f.Fetch.PartitionBytes == d.Fetch.PartitionBytes })
+}
+
+func reconcileHash(p *client.Properties, hash plan.Hash, producers []plan.Produce) {
+	uses := func(f plan.Produce) bool { return f.Hash == hash && f.UsesHash() }
+	for _, f := range producers {
+		if uses(f) && f.HashesNullKeys() && cmp.Or(f.Key.Kind, "none") == "none" {
+			p.Qualify("partitioner", "as in librdkafka, so all records without a key go to one partition")
+		}
+	}
+	count(p, "partitioner", "the script or the capture decides the partitions", producers, uses)
 }
 
 // count records the outcome of a property that some or all of the flows do not use, for the reason why.

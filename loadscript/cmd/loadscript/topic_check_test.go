@@ -1,0 +1,72 @@
+package main
+
+import (
+	"fmt"
+	"hash/crc32"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+func TestATopicOfLibrdkafkaIsLoadedWithItsKeys(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const partitions, keys = 6, 20
+	c, d := stagingCluster(t, partitions), replayDir{t, t.TempDir()}
+	client := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	var names, captured []string
+	for i := range keys {
+		key := fmt.Sprint("customer-", i)
+		r := &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("{}"), Partition: int32(crc32.ChecksumIEEE([]byte(key)) % partitions)}
+		if err := client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		names, captured = append(names, key), append(captured, kcatLine(0, key, r.Value))
+	}
+	d.write("keys", strings.Join(names, "\n"))
+	d.write("c", strings.Join(captured, ""))
+	config := " --command-config " + d.write("client.properties", "partitioner=consistent_random")
+	const flow, load = `produce("t", key = keys.file("keys"), value = {"n": 1}`, `), executor = records(40)`
+
+	c.expect(d.run(flow+load), plan.ExitConfig, `partitioner\s+=\s+"consistent_random"`)
+	c.expect(d.run(flow+`, partitioner = "fnv1a"`+load)+config, plan.ExitConfig, "partitioner is not applied")
+	c.expect(d.run(flow+`, partitioner = "consistent_random"`+load), plan.ExitPass, "")
+	c.expect(d.run(flow+load)+config, plan.ExitPass, "")
+	c.expect(d.run(`replay("c", to = "t", speed = "max", partitioner = "consistent")`), plan.ExitPass, "")
+	c.expect(d.run(`replay("c", to = "t", speed = "max", partitioner = "key")`)+config, plan.ExitPass, "")
+
+	var stored int64
+	for p := range int32(partitions) {
+		stored += c.PartitionInfo("t", p).HighWatermark
+	}
+	if stored < 7*keys {
+		t.Errorf("the topic has %d records", stored)
+	}
+	for reader := c.client(kgo.ConsumeTopics("t")); stored > 0; {
+		for _, r := range reader.PollFetches(t.Context()).Records() {
+			stored--
+			if uint32(r.Partition) != crc32.ChecksumIEEE(r.Key)%partitions {
+				t.Fatalf("key %q is in partition %d", r.Key, r.Partition)
+			}
+		}
+	}
+}
+
+func TestAMinorityOfATopicsRecordsMayBeMalformed(t *testing.T) {
+	t.Parallel()
+	c, d := newTopicCluster(t, kgo.StringRecord(`{"id":1}`)), replayDir{t, t.TempDir()}
+	flows := func(valid, malformed int) string {
+		return fmt.Sprintf(`produce("t", value = {"id": 2}, weight = %d), produce("t", value = "not json", weight = %d), `+
+			`rate = "1000/s", duration = "100ms"`, valid, malformed)
+	}
+	c.expect(d.run(flows(1, 99)), plan.ExitConfig, `values\s+are\s+JSON`)
+	c.expect(d.run(flows(1, 1)), plan.ExitConfig, `values\s+are\s+JSON`)
+	if n := len(c.records()); n != 1 {
+		t.Fatalf("the topic has %d records", n)
+	}
+	c.expect(d.run(flows(99, 1)), plan.ExitPass, "")
+}
