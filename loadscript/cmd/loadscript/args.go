@@ -335,7 +335,11 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 			"auto.commit.interval.ms")
 	}
 	for _, n := range s.Notes {
-		report.Printf(stderr, "%s:%d:%d: note: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message)
+		label := "note"
+		if n.Warning {
+			label = "warning"
+		}
+		report.Printf(stderr, "%s:%d:%d: %s: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, label, n.Message)
 	}
 	for _, n := range out.plan.Notes() {
 		report.Printf(stderr, "%s:%d:%d: note: %s; did you mean %s?\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message, n.Example)

@@ -34,9 +34,12 @@ only the Read ACL on the topics. The file also has each topic's codec, its setti
 and with --schema-registry its schemas, which a replay needs to translate their IDs for another registry.
 
 --mask replaces personal data by pseudonyms before anything is written. Equal values get equal pseudonyms. A path is
-value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, and PATH=JSON sets a constant.
-The topics are read twice. The capture fails if a record cannot be masked, or lacks a field and may have its data under
-another name. PATH? accepts the latter risk.
+value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, PATH=JSON sets a constant, and
+PATH=shape keeps the positions of digits, letters and punctuation, as a ZIP code needs.
+
+A masked capture reads the topics twice. It fails if a path matches nothing, a record cannot be decoded, an original
+e-mail address remains, or another field often repeats the originals. It prints the paths that stay unmasked: read them,
+because a renamed field or a rare copy is written. PATH? omits the warning about records that lack the field.
 
 A time is a duration before now (15m), a duration after now (+5m), now, a date and time (2026-11-27T09:00:00Z, or
 "2026-11-27 09:00" in the local time zone), or Unix milliseconds. The command waits for a --to in the future.
@@ -207,6 +210,9 @@ func writeCapture(ctx context.Context, path string, opts recorder.Options, stder
 	}
 	for _, note := range result.Notes {
 		report.Printf(stderr, "loadscript: note: %s\n", note)
+	}
+	for _, warning := range result.Warnings {
+		report.Printf(stderr, "loadscript: warning: %s\n", warning)
 	}
 	if result.Records == 0 {
 		return nil, usagef("the topics have no records in that range: check --from and --to")

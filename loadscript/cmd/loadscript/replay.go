@@ -130,12 +130,20 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	if len(audit.Maskers) == 0 {
 		return nil
 	}
-	for _, note := range audit.Notes() {
+	findings, err := audit.Judge()
+	if err != nil {
+		return err
+	}
+	for _, note := range findings.Notes {
 		c.note(flows[0], note)
+	}
+	for _, warning := range findings.Warnings {
+		c.note(flows[0], warning)
+		c.notes[len(c.notes)-1].Warning = true
 	}
 	rules, err := gen.MaskRules(flows[0])
 	c.rules = append(c.rules, rules...)
-	return cmp.Or(err, audit.Err())
+	return err
 }
 
 // note adds a note for the terminal and for the report.
@@ -209,7 +217,7 @@ func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan
 		return err
 	}
 	if kept == 0 {
-		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Notes()[0])
+		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Skipped())
 	}
 	s.ShortenReplay(flow, kept)
 	if !source.Selection.Metadata.Registry && !c.trustIDs {

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -133,7 +134,7 @@ func TestMaskedTrafficReachesAnotherRegistry(t *testing.T) {
 	staging.expect(d.run(`replay("c", mask = ["key", "value.email"], fields = {"city.name?": "Lyon"})`)+target+withSecret+" --register-schemas",
 		plan.ExitPass, "")
 
-	production.expect(d.capture()+source+" --mask value.email", plan.ExitConfig, "the key has a copy.*no file was written")
+	production.expect(d.capture()+source+" --mask value.email", plan.ExitConfig, "key has a copy.*no file was written")
 	production.expect(d.capture()+source+withSecret+" --mask value.email --mask key", plan.ExitPass, "")
 	staging.expect(d.run(plain)+target, plan.ExitPass, "")
 
@@ -184,14 +185,14 @@ func TestACaptureWithoutSchemasIsNotMaskedByThoseOfAnotherCluster(t *testing.T) 
 	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
 	swapped := listRegistry(t, avroRecord("t-value", "U", "city", "email"))
 	production.expect(d.capture(), plan.ExitPass, "")
-	for _, change := range []string{`mask = ["value.email"]`, `fields = {"email": "x"}`, declared + `mask = ["value.email"]`,
-		declared + `fields = {"email": gen.email()}`, declared + `fields = {"email?": "x"}`, declared + `fields = {"city": gen.name()}`} {
+	for _, change := range []string{`mask = ["value.email"]`, `fields = {"email": gen.shared(gen.email())}`, declared + `mask = ["value.email"]`,
+		declared + `fields = {"email": gen.email()}`, declared + `mask = ["value.email?"]`, declared + `fields = {"city": gen.name()}`} {
 		staging.expect(d.run(`replay("c", `+change+`)`)+swapped+" --skip-topic-check", plan.ExitConfig, `(?s)originals.*--trust-schema-ids`)
 	}
 	if n := len(staging.records()); n != 0 {
 		t.Fatalf("%d records were sent", n)
 	}
-	same, command := listRegistry(t, avroRecord("t-value", "U", "email", "city")), `replay("c", speed = "max", fields = {"city": "x"})`
+	same, command := listRegistry(t, avroRecord("t-value", "U", "email", "city")), `replay("c", speed = "max", mask = ['value.city="x"'])`
 	production.expect(d.run(command)+same+" --allow-captured-topic", plan.ExitPass, "")
 	staging.expect(d.run(command)+same+" --trust-schema-ids", plan.ExitPass, "")
 	if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(1, "ada@real.test", "x")) {
@@ -204,26 +205,56 @@ func TestACaptureWithoutSchemasIsNotMaskedByThoseOfAnotherCluster(t *testing.T) 
 	}
 }
 
-func TestACopyIsPassedOnOnlyOnRequest(t *testing.T) {
+func TestAFrequentCopyIsPassedOnOnlyOnRequest(t *testing.T) {
 	t.Parallel()
-	c, d := newTopicCluster(t, kgo.KeyStringRecord("o-4711", `{"id":"o-4711"}`)), replayDir{t, t.TempDir()}
+	c := newTopicCluster(t, kgo.KeyStringRecord("o-4711", `{"id":"o-4711"}`), kgo.KeyStringRecord("o-4712", `{"id":"o-4712"}`))
+	d := replayDir{t, t.TempDir()}
+	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, `key of topic t repeats .* 2 of 2 records.*no file was written`)
 	c.expect(d.capture()+" --mask value.id --allow-copies id", plan.ExitConfig, "is not replaced")
-	c.expect(d.capture()+" --mask value.id --allow-copies value.id", plan.ExitPass, "")
+	c.expect(d.capture()+" --mask value.id --allow-copies value.id", plan.ExitPass, "unmasked in topic t: key")
 	c.expect(d.capture(), plan.ExitPass, "")
-	staging, command := stagingCluster(t, 1), d.run(`replay("c", speed = "max", fields = {"id": "x"})`)
+	staging, command := stagingCluster(t, 1), d.run(`replay("c", speed = "max", fields = {"id": gen.name()})`)
 	staging.expect(command, plan.ExitScript, `--allow-copies "id"`)
 	staging.expect(command+" --allow-copies id --allow-copies di", plan.ExitConfig, "is not replaced")
 	staging.expect(command+" --allow-copies id", plan.ExitPass, "")
-	if got := staging.records(); len(got) != 1 || string(got[0].Key)+string(got[0].Value) != `o-4711{"id":"x"}` {
+	if got := staging.records(); len(got) != 2 || string(got[0].Key) != "o-4711" || bytes.Contains(got[0].Value, got[0].Key) {
 		t.Errorf("the topic has %v", got)
 	}
 }
 
-func TestACaptureIsRefusedForALateRename(t *testing.T) {
+func TestFieldsEditsWhatItCanAndWarnsOfTheRest(t *testing.T) {
+	t.Parallel()
+	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	values := []string{`{"created":"10:00:01","updated":"10:00:01"}`, `{"created":"10:00:02","updated":"10:00:02"}`, `{"n":"[1]"}`, "text"}
+	var lines string
+	for _, value := range values {
+		lines += kcatLine(0, "", []byte(value))
+	}
+	d.write("c", lines)
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"created": 0, "n.m": 1})`), plan.ExitPass,
+		`(?s)warning: "created" is missing in 1 of 4.*warning: no captured record has "n.m".*leaves 1 of 4.*warning: value.updated`)
+	values[0], values[1] = `{"created":0,"updated":"10:00:01"}`, `{"created":0,"updated":"10:00:02"}`
+	if got := c.records(); !slices.EqualFunc(got, values, func(r *kgo.Record, want string) bool { return string(r.Value) == want }) {
+		t.Errorf("the topic has %v", got)
+	}
+}
+
+func TestARenamedFieldIsShown(t *testing.T) {
 	t.Parallel()
 	c, d := newTopicCluster(t, kgo.StringRecord(`{"name":"Ada"}`), kgo.StringRecord(`{"who":"Bob"}`)), replayDir{t, t.TempDir()}
-	c.expect(d.capture()+" --mask value.name", plan.ExitConfig, `offset 1 .* lacks "value.name".*no file was written`)
-	c.expect(d.capture()+" --mask value.name --mask value.who", plan.ExitPass, "")
+	const shown = `note: unmasked in topic t: value.who\n.*warning: "value.name" is missing in 1 of 2 records`
+	c.expect(d.capture()+" --mask value.name", plan.ExitPass, shown)
+	c.expect("plan "+d.write("p.star", `scenario("s", replay("c", to = "u", mask = ["value.name"]))`), plan.ExitPass, shown)
+	c.expect(d.capture()+" --mask value.name --mask value.who", plan.ExitPass, "unmasked in topic t: nothing")
+}
+
+// The expected values are the output of release 0.8.
+func TestASecretKeepsItsNamesAndAddresses(t *testing.T) {
+	t.Parallel()
+	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	d.write("c", kcatLine(0, "", []byte(`{"email":"ada@real.test","name":"Ada Real"}`)))
+	script := d.write("p.star", `scenario("s", replay("c", to = "u", fields = {"email": gen.email(), "name": gen.name()}))`)
+	c.expect("plan "+script+" --mask-secret-file "+d.write("secret", "0123456789abcdef"), plan.ExitPass, regexp.QuoteMeta(`{"email":"eva.suzuki6781@example.net","name":"Chen Brown"}`))
 }
 
 func TestCaptureHasTheCodecAndSettingsButNoUnmaskableRecord(t *testing.T) {
@@ -253,16 +284,11 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	registry := listRegistry(t, avroRecord("a-value", "U", "email"), avroRecord("a-value", "U", "mail"))
 	many := strings.Repeat(kcatLine(0, "", []byte(`{"email":"ada@real.test","name":"Ada Real"}`)), 1500)
 	for _, bad := range []struct{ last, fields, want string }{
-		{`{}`, `"phone?": 1`, `no captured record has "phone`},
-		{`{"contact":"Ada Real"}`, `"name": gen.name()`, `lacks "name"`},
-		{`{"contact":"Bob Other"}`, `"name": gen.name()`, `lacks "name".*write "name\?"`},
-		{`{"contact":"Ada Real"}`, `"name": "x"`, `lacks "name"`},
-		{`{"after":{"Email":"ada@real.test"}}`, `"email": "x"`, `lacks "email"`},
-		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": "x"`, `has a copy of "email"`},
-		{`{"after":{"email":"ada@real.test"}}`, `"email": gen.uuid()`, `lacks "email"`},
-		{`{"mail":"ada@real.test"}`, `"email": gen.email()`, `lacks "email"`},
-		{string(avroData(2, "ada@real.test")), `"email": "x"`, `lacks "email"`},
-		{`ada@real.test`, `"email": "x"`, "not a JSON.*--skip-unmaskable"},
+		{`{}`, `"phone?": gen.name()`, `no captured record has "phone`},
+		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": gen.email()`, `value.login has a copy of "email"`},
+		{`{"after":{"Email":"ada@real.test"}}`, `"email": gen.shared(gen.email())`, `value.after.Email .* e-mail address`},
+		{string(avroData(2, "ada@real.test")), `"email": gen.email()`, `value.mail .* e-mail address`},
+		{`ada@real.test`, `"email": gen.email()`, "not a JSON.*--skip-unmaskable"},
 	} {
 		d.write("c", many+kcatLine(0, "", []byte(bad.last)))
 		c.expect(d.run(`replay("c", to = "t", fields = {`+bad.fields+`})`)+registry, plan.ExitScript, bad.want)
@@ -278,37 +304,6 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 		plan.ExitPass, `(?s)INVALID.*schema\s+1|schema\s+1.*INVALID`)
 	if n := len(c.records()); n != 3000 {
 		t.Errorf("%d records", n)
-	}
-}
-
-func TestAFieldMayBeAbsentButNotRenamed(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	const click, renamed = `{"page":"/home"}`, `{"mail":"bob@real.test"}`
-	for _, c := range []struct {
-		first, fields string
-		refused       bool
-	}{
-		{first: click, fields: `"email": gen.email()`},
-		{first: click, fields: `"email": "x"`},
-		{first: click, fields: `"email": gen.int(1, 9)`},
-		{first: click, fields: `"email?": gen.email()`},
-		{first: renamed, fields: `"email": gen.email(), "mail": gen.email()`},
-		{first: renamed, fields: `"email": gen.uuid()`, refused: true},
-	} {
-		cluster, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
-		d.write("c", kcatLine(0, "", []byte(c.first))+kcatLine(0, "", []byte(`{"email":"ada@real.test"}`)))
-		command := d.run(`replay("c", to = "t", speed = "max", fields = {` + c.fields + `})`)
-		if c.refused {
-			cluster.expect(command, plan.ExitScript, `lacks "email"`)
-			continue
-		}
-		cluster.expect(command, plan.ExitPass, "")
-		got := cluster.records()
-		if len(got) != 2 || (c.first == click && string(got[0].Value) != click) ||
-			bytes.Contains(slices.Concat(got[0].Value, got[1].Value), []byte("real.test")) {
-			t.Errorf("%+v: the topic has %v", c, got)
-		}
 	}
 }
 
@@ -335,13 +330,4 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 	avro.expect(d.run(`produce("t")`+load)+" --skip-topic-check", plan.ExitPass, "")
 	empty.expect(d.run(`produce("t")`+load)+registry, plan.ExitConfig, "subject t-value")
 	empty.expect(d.run(`replay("c", to = "t")`), plan.ExitConfig, "12 partitions")
-}
-
-func TestANewIDLeavesTheOldOneInTheKey(t *testing.T) {
-	t.Parallel()
-	for id, want := range map[string]plan.ExitCode{"order-4711": plan.ExitPass, "ann@example.com": plan.ExitScript} {
-		c, d := newTopicCluster(t, kgo.KeyStringRecord(id, `{"id":"`+id+`"}`)), replayDir{t, t.TempDir()}
-		c.expect(d.capture(), plan.ExitPass, "")
-		stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max", fields = {"id": gen.uuid()})`), want, "")
-	}
 }

@@ -56,6 +56,8 @@ func (capturedKey) append(g *Values, dst []byte) []byte {
 type capturedValue struct {
 	replacements []replacement
 	codec        *mask.Codec
+	// hides says that a field replaces personal data, so that an undecodable value must not be sent.
+	hides bool
 }
 
 type replacement struct {
@@ -67,7 +69,7 @@ func (c compiler) captured(v plan.Value) (part, error) {
 	if c.scope.capture == nil {
 		return nil, errors.New("gen: only a replay has captured values")
 	}
-	p := &capturedValue{}
+	p := &capturedValue{hides: hasPersonal(v)}
 	if len(v.Fields) > 0 {
 		p.codec = mask.NewCodec(capture.Value, c.scope.schemas)
 	}
@@ -96,16 +98,19 @@ func (p *capturedValue) append(g *Values, dst []byte) []byte {
 		g.scope.err = cmp.Or(g.scope.err, fmt.Errorf("offset %d of partition %d: %w", r.Offset, r.Partition, err))
 		return dst
 	}
-	g.document = p.codec.Document()
 	return out
 }
 
 func (p *capturedValue) replace(g *Values, dst []byte, record *capture.Record) ([]byte, error) {
 	// The key may be a field of the document, so the value is decoded even if the masker has replaced all fields.
-	if err := p.codec.Decode(record); err != nil {
+	err := p.codec.Decode(record)
+	switch {
+	case err != nil && p.hides:
 		return nil, err
-	}
-	if len(p.replacements) == 0 {
+	case err != nil:
+		return append(dst, record.Value...), nil
+	case len(p.replacements) == 0:
+		g.document = p.codec.Document()
 		return append(dst, record.Value...), nil
 	}
 	for _, r := range p.replacements {
@@ -113,6 +118,7 @@ func (p *capturedValue) replace(g *Values, dst []byte, record *capture.Record) (
 			return nil, fmt.Errorf("%q %w", r.path, err)
 		}
 	}
+	g.document = p.codec.Document()
 	return p.codec.Encode(dst)
 }
 

@@ -62,7 +62,7 @@ func MaskRules(flow *plan.Produce) ([]mask.Rule, error) {
 	}
 	for _, f := range flow.Value.Fields {
 		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Address: f.Value.Kind == plan.ValueEmail}
-		rule.NewID = f.Value.Kind == plan.ValueUUID
+		rule.Edit = !hasPersonal(f.Value)
 		rule.Path, rule.Optional = strings.CutSuffix(f.Name, "?")
 		if !rule.Deferred {
 			if rule.With, err = pseudonymous(f.Value, replay.Secret); err != nil {
@@ -92,6 +92,12 @@ func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, erro
 // generators give each record a new value, which a capture that starts again needs for its IDs.
 func isPersonal(v plan.Value) bool {
 	return v.Shared == 0 && slices.Contains([]string{plan.ValueEmail, plan.ValueName}, v.Kind)
+}
+
+// hasPersonal reports whether a field's generator makes up a name or an e-mail address anywhere. Such a field hides data.
+func hasPersonal(v plan.Value) (found bool) {
+	v.Walk(func(v *plan.Value) { found = found || v.Kind == plan.ValueEmail || v.Kind == plan.ValueName })
+	return found
 }
 
 // pseudonymous returns a generator of JSON whose value depends only on the secret and the original.

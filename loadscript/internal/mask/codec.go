@@ -79,32 +79,12 @@ func (c *Codec) format() schema.Type {
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
 
-// version identifies the schema of the current data, with its Protobuf message. It is empty without a schema.
-func (c *Codec) version() string {
-	if c.schema == nil {
-		return ""
-	}
-	if c.format() != schema.Protobuf {
-		return c.frame.String()
-	}
-	name, _ := c.schema.RecordName(c.frame) // The data was decoded with that message.
-	return c.frame.String() + " " + name
-}
-
-// fields returns the fields of the current document, with the text in their binary data.
-func (c *Codec) fields(root *fieldPath) []field {
-	list := appendFields(nil, c.document, root, 0, 0)
-	for i := range list {
-		if data := c.binary(list[i].text); len(data) >= minCopy && isText(data) {
-			list[i].text = data
-		}
-	}
-	return list
-}
-
 // binary returns the bytes for which a string of the document can stand, or nil if they are the string's own. Protobuf
 // writes bytes in base64, and Avro with one character for each.
 func (c *Codec) binary(text []byte) (data []byte) {
+	if c == nil {
+		return nil
+	}
 	switch c.format() {
 	case schema.Protobuf:
 		if data, err := base64.StdEncoding.AppendDecode(nil, text); err == nil {
@@ -156,14 +136,18 @@ func (c *Codec) Decode(r *capture.Record) (err error) {
 // Document returns the current document, which is valid until it changes.
 func (c *Codec) Document() []byte { return c.document }
 
-// Replace replaces the values at a path of the current document by the JSON that with appends.
+// Replace replaces the values at a path of the current document by the JSON that with appends. It leaves alone what the
+// path cannot reach, which a Masker has judged before.
 func (c *Codec) Replace(path string, with func(dst, original []byte) []byte) error {
 	e := edit{with: with}
 	c.edit(&e, path)
-	if e.err == nil && !json.Valid(c.document) {
+	switch {
+	case e.exceedsLimit():
+		return e.err
+	case !json.Valid(c.document):
 		return errors.New("gets a replacement that is not JSON")
 	}
-	return e.err
+	return nil
 }
 
 func (c *Codec) edit(e *edit, path string) {

@@ -1,17 +1,18 @@
 // Package mask replaces personal data in captured records. It does no I/O.
 //
 // A Codec decodes a key or value to JSON with the schema of its own ID, Replace edits that document, and the Codec encodes
-// it again. A Masker does so for each Rule, and decides whether the record is safe to pass on.
+// it again. A Masker does so for each Rule, and searches the rest of the record for copies of the originals. An Audit
+// surveys all records before the caller passes any on.
 //
-// Invariants:
+// Invariants, for the rules that hide data:
 //
-//	M1  Masker.Apply fails unless every rule was applied wherever the record has its field.
-//	M2  It also fails if a masked text remains elsewhere in the record, unless the rule allows copies. Audit.Err
-//	    judges short numbers, and copies in other records.
+//	M1  A record is passed on only if every rule was applied wherever the record has its field.
+//	M2  Unless the rule allows copies, an Audit fails if an original e-mail address remains anywhere, or if an unmasked
+//	    field often repeats the originals.
 //	M3  A pseudonym depends only on the secret and the original, not on the topic, path or format, so joins survive.
 //	M4  No error quotes a record. The errors of decoders and encoders do, so they are never wrapped.
-//	M5  Audit.Err fails if a record without a rule's field may have that data under another name, unless the rule is optional.
+//	M5  An Audit lists every path that stays unmasked, and counts the records that lack a rule's field.
 //
-// One record cannot show whether a field is absent or renamed, so a caller surveys all records with an Audit before it
-// passes any on. Searching for known originals would not do: a renamed field usually has the data of other people.
+// The package does not infer renamed fields, and does not refuse a rare copy. Ordinary data looks like both: an event
+// lacks an optional field, or a customer has the name of a city. M5 leaves that judgement to the user.
 package mask

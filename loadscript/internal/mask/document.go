@@ -32,23 +32,13 @@ type edit struct {
 	scalars bool
 	format  schema.Type
 
-	// found says that the path led to a value, and absent that an object on the way lacked the next name. Neither is
-	// set if it ended at a null or an empty array.
-	found, absent bool
-	err           error
-
-	// lacks, unless it is nil, is called wherever absent is set. element is then the innermost value on the way that is
-	// one of several: an element of an array, or a member that * matches.
-	lacks   func(depth int)
-	element []byte
+	// found says that the path led to a value, absent that an object on the way lacked the next name, and null that the
+	// way ended at a null. None is set if it ended at an empty array.
+	found, absent, null bool
+	err                 error
 }
 
-func (e *edit) setAbsent(depth int) {
-	e.absent = true
-	if e.lacks != nil {
-		e.lacks(depth)
-	}
-}
+func (e *edit) exceedsLimit() bool { return errors.Is(e.err, errDeep) || errors.Is(e.err, errLarge) }
 
 func (e *edit) apply(dst, value []byte, path string, depth int) []byte {
 	switch kind := value[0]; {
@@ -63,8 +53,10 @@ func (e *edit) apply(dst, value []byte, path string, depth int) []byte {
 		return e.container(dst, value, path, depth)
 	case bytes.HasPrefix(value, []byte(`"{`)), bytes.HasPrefix(value, []byte(`"[`)):
 		e.err = errEmbedded
-	case kind != 'n':
-		e.setAbsent(depth)
+	case kind == 'n':
+		e.null = true
+	default:
+		e.absent = true
 	}
 	return append(dst, value...)
 }
@@ -86,12 +78,8 @@ func (e *edit) container(dst, value []byte, path string, depth int) []byte {
 			e.err = errMapKeys
 		}
 		if matches {
-			outer := e.element
-			if isArray || strings.HasPrefix(path, "*") {
-				e.element = value[m.start:m.end]
-			}
 			dst = e.apply(append(dst, value[copied:m.start]...), value[m.start:m.end], rest, depth+1)
-			copied, e.element = m.end, outer
+			copied = m.end
 		}
 	}
 	switch {
@@ -99,7 +87,7 @@ func (e *edit) container(dst, value []byte, path string, depth int) []byte {
 	case path == "":
 		e.err = errObject
 	case path[0] != '*':
-		e.setAbsent(depth)
+		e.absent = true
 	}
 	return append(dst, value[copied:]...)
 }

@@ -2,14 +2,13 @@ package mask
 
 import (
 	"bytes"
+	"cmp"
 	"regexp"
 	"slices"
-	"sort"
-	"strings"
 	"unicode"
 )
 
-// kinds is a set of the kinds of data that a field keeps when it is renamed.
+// kinds is a set of the kinds of data by which two fields of a schema can be told apart.
 type kinds uint8
 
 const (
@@ -21,51 +20,102 @@ const (
 
 // field is a scalar of a document, or a whole key, value or header that is no document.
 type field struct {
-	path *fieldPath
+	// at is nil for an original.
+	at   *place
 	text []byte
-	// kind is the JSON type, which is never kindAddress.
+	// kind is the JSON type, which is never kindAddress. It is 0 for another encoding of a field.
 	kind kinds
-	// start is the position in the document.
-	start int
 }
 
-// fieldPath is the last name of a path. The elements of an array share its path.
-type fieldPath struct {
-	parent *fieldPath
-	name   string
+// place is a path in the records of a topic, with what a survey has found there. The elements of an array share its path.
+type place struct {
+	parent   *place
+	name     string
+	children map[string]*place
+	// records counts the records with unmasked data here, and words samples the hashes of that data.
+	records tally
+	words   map[uint64]bool
+	copies  map[*activeRule]*copies
 }
 
-// distance returns how many names lie between the root and a name of the path in any letter case, or -1.
-func (p *fieldPath) distance(name string) int {
-	n := -1
-	for ; p.parent != nil; p = p.parent {
-		if n >= 0 || strings.EqualFold(p.name, name) {
-			n++
+// The keys of a map can all differ. The names that exceed maxChildren become *, and maxPlaces limits a whole topic.
+const (
+	maxChildren = 500
+	maxPlaces   = 5000
+)
+
+func (p *place) String() string {
+	if p.parent == nil {
+		return p.name
+	}
+	return p.parent.String() + "." + p.name
+}
+
+// shown returns the path for a list, in which a map with too many keys is one entry.
+func (p *place) shown() string {
+	shown := p.String()
+	for ; p != nil; p = p.parent {
+		if len(p.children) > maxChildren {
+			shown = p.String() + ".*"
 		}
 	}
-	return n
+	return shown
 }
 
-// appendFields appends the scalars of valid JSON that are neither null nor empty, in the order of their positions.
-func appendFields(list []field, value []byte, path *fieldPath, start, depth int) []field {
-	f := field{path: path, text: Text(value), kind: kindText, start: start}
+// idSyntax matches the keys of a map that are numbers or IDs, rather than the names of fields.
+var idSyntax = regexp.MustCompile(`^\d+$|(\d.*){4}|.{100}`)
+
+// child returns the place of a member. A name that is data must not be printed, so it becomes *, and a field of the list.
+func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *place) {
+	isOriginal := len(name) >= minCopy && slices.ContainsFunc(m.originals, func(o original) bool { return bytes.Equal(o.text, name) })
+	if parent != nil && !isOriginal && parent.children[string(name)] != nil {
+		return list, parent.children[string(name)]
+	}
+	at, shown := parent, string(name)
+	isData := isOriginal || !isText(name) || hasAddress(name) || idSyntax.Match(name)
+	if parent != nil {
+		if isData || len(parent.children) >= maxChildren {
+			shown = "*"
+		}
+		if parent.children[shown] == nil && len(m.places) < maxPlaces {
+			parent.children[shown] = m.newPlace(parent, shown)
+		}
+		at = cmp.Or(parent.children[shown], parent)
+	}
+	if isData {
+		list = append(list, field{at: at, text: name})
+	}
+	return list, at
+}
+
+func (m *Masker) newPlace(parent *place, name string) *place {
+	p := &place{parent: parent, name: name, children: map[string]*place{}, words: map[uint64]bool{}, copies: map[*activeRule]*copies{}}
+	m.places = append(m.places, p)
+	return p
+}
+
+// appendFields appends the scalars of valid JSON that are neither null nor empty. c decoded the JSON, or is nil.
+func (m *Masker) appendFields(list []field, c *Codec, value []byte, at *place, depth int) []field {
+	f := field{at: at, text: Text(value), kind: kindText}
 	switch first := value[0]; {
 	case first == 'n' || len(f.text) == 0:
 		return list
 	case first == 't' || first == 'f':
 		f.kind = kindBoolean
 	case first == '"' || depth > maxDepth:
+		if data := c.binary(f.text); len(data) >= minCopy {
+			if isText(data) {
+				f.text, data = data, f.text
+			}
+			list = append(list, field{at: at, text: data})
+		}
 	case first == '{' || first == '[':
-		for m := range members(value) {
-			inner := path
-			if m.name != nil {
-				inner = &fieldPath{path, string(Text(m.name))}
+		for member := range members(value) {
+			inner := at
+			if member.name != nil {
+				list, inner = m.child(list, at, Text(member.name))
 			}
-			// An address that is the key of a map is data too.
-			if hasAddress(m.name) {
-				list = append(list, field{path: path, text: Text(m.name), kind: kindText, start: start + m.start - 1})
-			}
-			list = appendFields(list, value[m.start:m.end], inner, start+m.start, depth+1)
+			list = m.appendFields(list, c, value[member.start:member.end], inner, depth+1)
 		}
 		return list
 	default:
@@ -74,23 +124,26 @@ func appendFields(list []field, value []byte, path *fieldPath, start, depth int)
 	return append(list, f)
 }
 
-// scalars returns the fields of valid JSON, apart from booleans.
-func scalars(value []byte) []field {
-	return slices.DeleteFunc(appendFields(nil, value, nil, 0, 0), func(f field) bool { return f.kind == kindBoolean })
+// appendRaw appends data that is no document.
+func appendRaw(list []field, data []byte, at *place) []field {
+	switch {
+	case len(data) == 0:
+		return list
+	case isBinaryInteger(data):
+		return append(list, field{at, decimal(data), kindNumber})
+	}
+	return append(list, field{at, data, kindText})
 }
 
-// within returns the range of a document's fields that lie in value, which must be a subslice of the document.
-func within(fields []field, document, value []byte) (from, to int) {
-	start := cap(document) - cap(value)
-	index := func(at int) int { return sort.Search(len(fields), func(i int) bool { return fields[i].start >= at }) }
-	return index(start), index(start + len(value))
-}
-
-var addressInText = regexp.MustCompile(`[^\s"]@[^\s"]`)
+var addressInText = regexp.MustCompile(`[\pL\pN._+-]+@[\pL\pN-]+(\.[\pL\pN-]+)*`)
 
 func hasAddress(text []byte) bool {
 	text = unescape(text)
 	return bytes.IndexByte(text, '@') > 0 && addressInText.Match(text)
+}
+
+func isAddress(text []byte) bool {
+	return bytes.IndexByte(text, '@') > 0 && isText(text) && emailSyntax.Match(text)
 }
 
 // is returns the kinds as which a producer could write the field's data.
@@ -98,7 +151,7 @@ func (f *field) is() kinds {
 	switch {
 	case f.kind != kindText:
 		return f.kind
-	case emailSyntax.Match(f.text):
+	case isAddress(f.text):
 		return kindAddress
 	case !bytes.ContainsFunc(f.text, unicode.IsLetter):
 		return kindText | kindNumber
@@ -109,10 +162,10 @@ func (f *field) is() kinds {
 // contains returns the kinds of data that the field may contain.
 func (f *field) contains() kinds {
 	k := f.kind
-	if bytes.ContainsAny(f.text, "0123456789") {
+	if k != 0 && bytes.ContainsAny(f.text, "0123456789") {
 		k |= kindNumber
 	}
-	if hasAddress(f.text) {
+	if k != 0 && hasAddress(f.text) {
 		k |= kindAddress
 	}
 	return k

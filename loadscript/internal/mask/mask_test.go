@@ -31,15 +31,11 @@ var definitions = map[byte]registryclient.Version{
 	3: {Type: schema.JSON, Schema: `{"properties":{"email":{"pattern":"test$"}},"required":["n"]}`},
 	4: {Schema: `["null",{"type":"record","name":"x.A","fields":[]},{"type":"record","name":"x.B","fields":[{"name":"email","type":"string"}]}]`},
 	5: {Schema: `"string"`},
-	6: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { oneof o { string name = 1; string team = 2; } }`},
-	7: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string who = 1; }`},
 	8: {Schema: `{"type":"record","name":"R","fields":[{"name":"email","type":"string"},{"name":"b","type":"string"},{"name":"n","type":"int"}]}`},
 
 	11: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]}]}`},
 	12: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]},{"name":"who","type":"bytes"}]}`},
-	13: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; int32 n = 3; }`},
 	14: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; bytes who = 2; int32 n = 3; int32 m = 4; }`},
-	15: {Schema: `{"type":"record","name":"R","fields":[{"name":"n","type":"int","default":0},{"name":"m","type":"long"}]}`},
 }
 
 func masker(t testing.TB, paths string) *Masker {
@@ -86,24 +82,28 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"corrupt Avro":      {value: id + "\x01\x02\x02$", refusal: "does not match its schema 1"},
 	"both rows":         {paths: "value.a.e value.b.e", value: `{"b":{"e":"$"},"a":null}`, want: `{"b":{"e":"$"},"a":null}`},
 	"unrelated names":   {paths: "value.a.e? value.a.f", value: `{"e":"f","a":null}`, want: `{"e":"f","a":null}`},
-	"copy in capitals":  {key: "Ada@Real.test", value: `{"email":"$"}`, refusal: "the key has a copy"},
-	"escaped copy":      {key: `{"n":"Jos\u00e9 \/ real"}`, value: `{"email":"José / real"}`, refusal: "the key has a copy"},
-	"copy in a URL":     {value: `{"email":"$","url":"/?u=ada%40real.test"}`, refusal: "the value has a copy"},
+	"copy in capitals":  {key: "Ada@Real.test", value: `{"email":"$"}`, refusal: "key has a copy"},
+	"escaped copy":      {key: `{"n":"Jos\u00e9 \/ real"}`, value: `{"email":"José / real"}`, refusal: "key.n has a copy"},
+	"copy in a URL":     {value: `{"email":"$","url":"/?u=ada%40real.test"}`, refusal: "value.url has a copy"},
 	"a similar name":    {paths: "value.customer=0", value: `{"customer":"Customer"}`, want: `{"customer":0}`},
-	"copy in a field":   {value: `{"email":"$","note":"to $"}`, refusal: "the value has a copy"},
-	"copy in the key":   {key: "$", value: `{"email":"$"}`, refusal: "the key has a copy"},
-	"in an Avro key":    {key: id + "\x05\x08real", value: `{"email":"real"}`, refusal: "the key has a copy"},
-	"of a binary key":   {paths: "key", key: "\x01\x00\x00\x00", value: `{"id":16777216}`, refusal: "the value has a copy"},
-	"of an object":      {paths: "value.a=null", key: "$", value: `{"a":{"b":["$"]}}`, refusal: "the key has a copy"},
-	"a short copy":      {value: `{"email":"real","b":"real"}`, refusal: "the value has a copy"},
+	"copy in a field":   {value: `{"email":"$","note":"to $"}`, refusal: "value.note has a copy"},
+	"copy in the key":   {key: "$", value: `{"email":"$"}`, refusal: "key has a copy"},
+	"in an Avro key":    {key: id + "\x05\x08real", value: `{"email":"real"}`, refusal: "key has a copy"},
+	"of a binary key":   {paths: "key", key: "\x01\x00\x00\x00", value: `{"id":16777216}`, refusal: "value.id has a copy"},
+	"of an object":      {paths: "value.a=null", key: "$", value: `{"a":{"b":["$"]}}`, refusal: "key has a copy"},
+	"a short copy":      {value: `{"email":"real","b":"real"}`, refusal: "value.b has a copy"},
 	"a short name":      {paths: "value.a=0", value: `{"a":"user","user":"users"}`, want: `{"a":0,"user":"users"}`},
 	"keys of a map":     {paths: "value.*", value: `{"$":1}`, refusal: "keys of a map"},
-	"in an Avro long":   {paths: "key", key: "16777216", value: id + "\x08\x00\x00\x80\x80\x80\x10", refusal: "the value has a copy"},
-	"in Avro bytes":     {paths: "value.name", value: id + "\x0c\x02\x14José real\x14José real", refusal: "the value has a copy"},
-	"in Protobuf bytes": {paths: "value.name", value: id + "\x0e\x00\x0a\x0d$\x12\x0e\x00$", refusal: "the value has a copy"},
-	"of Protobuf bytes": {paths: "value.who", key: "$", value: id + "\x0e\x00\x12\x0d$", refusal: "the key has a copy"},
+	"in an Avro long":   {paths: "key", key: "16777216", value: id + "\x08\x00\x00\x80\x80\x80\x10", refusal: "value.n has a copy"},
+	"in Avro bytes":     {paths: "value.name", value: id + "\x0c\x02\x14José real\x14José real", refusal: "value.who has a copy"},
+	"in Protobuf bytes": {paths: "value.name", value: id + "\x0e\x00\x0a\x0d$\x12\x0e\x00$", refusal: "value.who has a copy"},
+	"of Protobuf bytes": {paths: "value.who", key: "$", value: id + "\x0e\x00\x12\x0d$", refusal: "key has a copy"},
 	"its own constant":  {paths: `value.name="Besançon-Est"`, value: id + "\x0b\x02\x1aBesançon-Est", want: id + "\x0b\x02\x1aBesançon-Est"},
-	"copy in a header":  {header: "h=$", value: `{"email":"$"}`, refusal: "header number 1 has a copy"},
+	"in a key of a map": {value: `{"email":"$","by":{"$":1}}`, refusal: "value.by.* has a copy"},
+	"in an undeclared":  {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: "value has a copy"},
+	"a word of a text":  {value: `{"email":"real","b":"a real b"}`, refusal: "value.b has a copy"},
+	"a part of a word":  {paths: "value.a=0", value: `{"a":"user","b":"users"}`, want: `{"a":0,"b":"users"}`},
+	"copy in a header":  {header: "h=$", value: `{"email":"$"}`, refusal: "header.h has a copy"},
 }
 
 func expand(text string) []byte { return []byte(strings.ReplaceAll(text, "$", address)) }
@@ -113,7 +113,10 @@ func TestARecordIsMaskedOrRefused(t *testing.T) {
 	for name, c := range maskCases {
 		header, value, _ := strings.Cut(c.header, "=")
 		r := capture.Record{Key: expand(c.key), Value: expand(c.value), Headers: []capture.Header{{Name: []byte(header), Value: expand(value)}}}
-		err := masker(t, cmp.Or(c.paths, "value.email")).Apply(&r)
+		// An audit that skips records does so for any copy.
+		m := masker(t, cmp.Or(c.paths, "value.email"))
+		m.strict, m.search = true, true
+		err := m.apply(&r)
 		got, said := string(r.Key)+string(r.Value), fmt.Sprint(err)
 		for _, h := range r.Headers {
 			got += string(h.Value)
@@ -124,12 +127,43 @@ func TestARecordIsMaskedOrRefused(t *testing.T) {
 	}
 }
 
-func TestARenewedIDMayRemainIfItLooksLikeBase64(t *testing.T) {
-	const original = "QAAA00000001" // It decodes to bytes that start with @.
-	m := masker(t, "value.name")
-	m.rules[0].NewID = true
-	if err := m.Apply(&capture.Record{Value: []byte(id + "\x0e\x00\x0a\x0c" + original + "\x12\x09@\x00\x00\xd3\x4d\x34\xd3\x4d\x35")}); err != nil {
-		t.Error(err)
+// The expected values are the output of release 0.8, whose captures a user can still join with new ones.
+func TestASecretKeepsItsPseudonyms(t *testing.T) {
+	p := NewPseudonyms(secret)
+	for original, want := range map[string]string{
+		"ada@real.test":                        "ixmefiunrkkvkzgv@example.com",
+		"Ada":                                  "iqvjxhsuvgpyvcvy",
+		"a longer text of many words":          "nrtwlnaxfbhhdhwxtvutgckl",
+		"91967":                                "2012158240",
+		"-4711":                                "-2024649383",
+		"-52.5200081":                          "-49.6602764",
+		"18446744073709551615":                 "16236181433741407899",
+		"2020-02-29":                           "1993-03-24",
+		"2020-02-29T10:00:00+01:00":            "1999-03-20T02:17:33Z",
+		"123e4567-e89b-12d3-a456-426614174000": "26980345-ca8c-405e-8373-1516b8d3071c",
+		"\x00\x00\x12g":                        "Y\x9a\xe1\x0f",
+		"\x01\x02\x03":                         "gIipGSiqlzopWmug",
+	} {
+		if got := p.raw([]byte(original)); string(got) != want {
+			t.Errorf("%q became %q, want %q", original, got, want)
+		}
+	}
+}
+
+func TestAShapedPseudonymKeepsItsForm(t *testing.T) {
+	for original, want := range map[string]string{
+		`"91967"`: `"[1-9]\d{4}"`, `91967`: `[1-9]\d{4}`, `"02134"`: `"\d{5}"`, `7`: `[1-9]`, `-0.25e3`: `-0\.\d\de3`, `"--"`: `"--"`,
+		`"+1 (555) 010-9999"`: `"\+\d \(\d{3}\) \d{3}-\d{4}"`, `"Zoë \"B\""`: `"[A-Z][a-z]{2} \\"[A-Z]\\""`,
+		`"1990-02-28"`: `"\d{4}-[01]\d-[0-3]\d"`, `"` + address + `"`: `"[a-z]+@example\.com"`,
+	} {
+		r := capture.Record{Key: Text([]byte(original)), Value: []byte("[" + original + "]")}
+		if err := masker(t, "key=shape value=shape").apply(&r); err != nil {
+			t.Fatal(err)
+		}
+		got := r.Value[1 : len(r.Value)-1]
+		if !regexp.MustCompile("^"+want+"$").Match(got) || (string(got) == original) != (original == want) || !bytes.Equal(r.Key, Text(got)) {
+			t.Errorf("%s became %s, and as a key %s", original, got, r.Key)
+		}
 	}
 }
 
@@ -156,7 +190,7 @@ func TestPrintableIntegerKeysKeepTheirLength(t *testing.T) {
 		var lengths []int
 		for key := range strings.FieldsSeq(keys) {
 			r := capture.Record{Key: []byte(key)}
-			if err := m.Apply(&r); (err != nil) != (r.Key == nil) {
+			if err := m.apply(&r); (err != nil) != (r.Key == nil) {
 				t.Errorf("%q became %q, %v", key, r.Key, err)
 			}
 			lengths = append(lengths, len(r.Key))

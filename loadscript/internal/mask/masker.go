@@ -1,13 +1,9 @@
 package mask
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -27,35 +23,55 @@ type Options struct {
 	DropsHeader func(name []byte) bool
 }
 
-// Masker masks the records of one topic. It is not safe for concurrent use.
+// Masker masks the records of one topic for an Audit. It is not safe for concurrent use.
 type Masker struct {
 	opts       Options
 	pseudonyms *Pseudonyms
 	codecs     [capture.Parts]*Codec
 	buffers    [capture.Parts][]byte
+	rules      []activeRule
 	// byPart and headers divide the rules that apply to the topic. Deferred rules come last.
 	byPart  [capture.Parts][]*activeRule
 	headers []*activeRule
-	rules   []activeRule
-	// originals holds what was replaced in the current record.
+
+	// strict refuses a record for any copy, and for an edit that it cannot get. search looks for copies at all.
+	strict, search bool
+	// record numbers the current record. originals holds what was replaced in it, and left what is passed on unchanged.
+	record    int64
 	originals []original
+	left      []field
+
+	// places holds the roots of the key, the value and the headers, and then their descendants as they appear.
+	places []*place
+	// positional holds the kinds of data that remain in a part that only a schema ID gives its field names.
+	positional [capture.Parts]kinds
+	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
+	unedited    int
+	whyUnedited error
 }
 
 type activeRule struct {
 	Rule
-	// found and absent describe the current record, as in edit.
-	found, absent bool
-	// matches and misses count the records that were masked.
-	matches, misses int64
-	raw             rawKind
-	// shortNumbers counts the originals for which isShortNumber holds, and coincidences their copies.
-	shortNumbers, coincidences int64
-	evidence
+	index int
+	// These count the records in which the path found a value, missed a name, or ended at a null.
+	matches, misses, nulls tally
+	// searched counts the records with an original that is long enough to search for.
+	searched tally
+	// kinds holds the kinds of the originals.
+	kinds kinds
+	raw   rawKind
 }
 
-type original struct {
-	text []byte
-	rule *activeRule
+// tally counts records, each only once.
+type tally struct{ n, last int64 }
+
+// add counts a record if the condition holds, and reports whether that raised the count.
+func (t *tally) add(record int64, condition bool) bool {
+	if !condition || t.last == record {
+		return false
+	}
+	t.n, t.last = t.n+1, record
+	return true
 }
 
 // New returns a Masker.
@@ -63,143 +79,164 @@ func New(o Options) *Masker {
 	m := &Masker{opts: o, pseudonyms: NewPseudonyms(o.Secret), rules: make([]activeRule, len(o.Rules))}
 	for p := range capture.Parts {
 		m.codecs[p], m.buffers[p] = NewCodec(p, o.Resolve), []byte{}
+		m.newPlace(nil, p.String())
 	}
+	m.newPlace(nil, "header")
+	var deferred []*activeRule
 	for i, r := range o.Rules {
-		m.rules[i] = activeRule{Rule: r, evidence: evidence{
-			distinct: map[fieldID]bool{}, populated: map[string]bool{}, candidates: map[candidate]position{},
-		}}
-	}
-	for _, deferred := range []bool{false, true} {
-		for i, r := range o.Rules {
-			switch {
-			case r.Deferred != deferred || !r.appliesTo(o.Topic):
-			case r.Header != "":
-				m.headers = append(m.headers, &m.rules[i])
-			default:
-				m.byPart[r.Part] = append(m.byPart[r.Part], &m.rules[i])
-			}
+		m.rules[i] = activeRule{Rule: r, index: i}
+		switch {
+		case !r.appliesTo(o.Topic):
+		case r.Header != "":
+			m.headers = append(m.headers, &m.rules[i])
+		case r.Deferred:
+			deferred = append(deferred, &m.rules[i])
+		default:
+			m.byPart[r.Part] = append(m.byPart[r.Part], &m.rules[i])
 		}
 	}
+	m.byPart[capture.Value] = append(m.byPart[capture.Value], deferred...)
 	return m
 }
 
-// Apply masks a record, which is then valid until the next call. After an error, the record has no content.
-func (m *Masker) Apply(r *capture.Record) error {
-	m.originals = m.originals[:0]
-	for i := range m.rules {
-		m.rules[i].found, m.rules[i].absent = false, false
-	}
+// apply masks a record, which is then valid until the next call. After an error, the record has no content.
+func (m *Masker) apply(r *capture.Record) error {
+	m.record, m.originals, m.left = m.record+1, m.originals[:0], m.left[:0]
 	if err := m.mask(r); err != nil {
 		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
 		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
 	}
-	for i := range m.rules {
-		rule := &m.rules[i]
-		if rule.found {
-			rule.matches++
-		} else if rule.absent {
-			rule.misses++
-		}
-	}
 	return nil
 }
 
-func (m *Masker) dropsHeader(name []byte) bool {
-	return m.opts.DropsHeader != nil && m.opts.DropsHeader(name)
-}
-
 func (m *Masker) mask(r *capture.Record) (err error) {
-	var remaining [capture.Parts][]byte
+	var states [capture.Parts]partState
 	for p := range capture.Parts {
-		if remaining[p], err = m.maskPart(r, p); err != nil {
+		if states[p], err = m.maskPart(r, p); err != nil {
 			return err
 		}
 	}
 	for _, rule := range m.headers {
 		for i, h := range r.Headers {
-			if !strings.EqualFold(string(h.Name), rule.Header) {
+			if !rule.matchesHeader(h.Name) {
 				continue
 			}
 			if r.Headers[i].Value, err = m.replaceRaw(rule, h.Value); err != nil {
 				return err
 			}
 		}
-		rule.absent = !rule.found
+		rule.misses.add(m.record, rule.matches.last != m.record)
 	}
-	if m.opts.DropsKey {
-		remaining[capture.Key] = nil
+	if !m.search {
+		return nil
 	}
-	return m.findCopies(r, remaining)
+	for p := range capture.Parts {
+		m.collectPart(r, p, states[p])
+	}
+	m.collectHeaders(r)
+	return m.findCopies(int64(r.Size()))
 }
 
-// maskPart masks the key or the value. It returns the content that will be passed on, for findCopies.
-func (m *Masker) maskPart(r *capture.Record, p capture.Part) (remaining []byte, err error) {
+func (r *activeRule) matchesHeader(name []byte) bool {
+	return strings.EqualFold(string(name), r.Header)
+}
+
+// partState says what masking has done to the key or the value.
+type partState int
+
+const (
+	untouched partState = iota
+	replacedWhole
+	// edited says that the codec has the document.
+	edited
+)
+
+// maskPart masks the key or the value.
+func (m *Masker) maskPart(r *capture.Record, p capture.Part) (state partState, err error) {
 	data, rules, c := r.Data(p), m.byPart[p], m.codecs[p]
 	if len(rules) == 0 || len(*data) == 0 {
-		return *data, nil
+		return untouched, nil
 	}
 	if err := c.Decode(r); err != nil {
-		// Without a schema ID, the data needs no decoding to be replaced as a whole.
-		whole := slices.IndexFunc(rules, func(r *activeRule) bool { return r.Path == "" && !r.Deferred })
-		if whole < 0 || capture.LikelySchemaID(*data, r.SchemaHeader(p)) {
-			return nil, err
-		}
-		*data, err = m.replaceRaw(rules[whole], *data)
-		return nil, err
+		return m.maskUndecodable(r, p, err)
 	}
 	for i, rule := range rules {
-		e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte {
-			start := len(dst)
-			dst = m.replace(rule, dst, value)
-			m.rememberBinary(rule, c, Text(value), dst[start:])
-			return dst
-		}}
-		c.edit(&e, rule.Path)
-		if e.err != nil {
-			return nil, fmt.Errorf("%q %w", rule.Name, e.err)
+		if rule.Deferred && !m.search {
+			break
 		}
-		rule.found, rule.absent = e.found, e.absent
-		// Deferred rules only blank their fields for findCopies, so the result is encoded before them.
+		if err := m.edit(c, rule); err != nil {
+			return edited, err
+		}
+		// Deferred rules only set their fields to null for the search, so the result is encoded before them.
 		if !rule.Deferred && (i+1 == len(rules) || rules[i+1].Deferred) {
 			if m.buffers[p], err = c.Encode(m.buffers[p][:0]); err != nil {
-				return nil, err
+				return edited, err
 			}
 			*data = m.buffers[p]
 		}
 	}
-	return c.document, nil
+	return edited, nil
 }
 
-// replace appends the replacement of a JSON value.
-func (m *Masker) replace(rule *activeRule, dst, value []byte) []byte {
+// maskUndecodable handles a key or value that is no document, for the given reason.
+func (m *Masker) maskUndecodable(r *capture.Record, p capture.Part, reason error) (state partState, err error) {
+	data, rules := r.Data(p), m.byPart[p]
+	// Without a schema ID, the data needs no decoding to be replaced as a whole.
+	whole := slices.IndexFunc(rules, func(r *activeRule) bool { return r.Path == "" && !r.Deferred })
+	switch {
+	case whole >= 0 && !capture.LikelySchemaID(*data, r.SchemaHeader(p)):
+		*data, err = m.replaceRaw(rules[whole], *data)
+		return replacedWhole, err
+	case m.strict || slices.ContainsFunc(rules, func(r *activeRule) bool { return !r.Edit }):
+		return untouched, reason
+	}
+	m.unedited, m.whyUnedited = m.unedited+1, cmp.Or(m.whyUnedited, reason)
+	return untouched, nil
+}
+
+// edit applies a rule to the codec's document.
+func (m *Masker) edit(c *Codec, rule *activeRule) error {
+	e := edit{scalars: rule.With == nil && !rule.Deferred, with: func(dst, value []byte) []byte { return m.replace(rule, c, dst, value) }}
+	c.edit(&e, rule.Path)
+	if e.exceedsLimit() || (e.err != nil && (m.strict || !rule.Edit)) {
+		return fmt.Errorf("%q %w", rule.Name, e.err)
+	}
+	rule.matches.add(m.record, e.found)
+	rule.misses.add(m.record, !e.found && (e.absent || e.err != nil))
+	rule.nulls.add(m.record, e.null)
+	return nil
+}
+
+// replace appends the replacement of a JSON value. c decoded the value, or is nil.
+func (m *Masker) replace(rule *activeRule, c *Codec, dst, value []byte) []byte {
 	start, text := len(dst), Text(value)
 	switch kind := value[0]; {
-	case kind == 'n':
-		return append(dst, "null"...)
-	case rule.Deferred:
+	case kind == 'n' || rule.Deferred:
 		dst = append(dst, "null"...)
 	case rule.With != nil:
 		dst = rule.With(dst, text)
 	case kind == 't' || kind == 'f':
-		return append(dst, "false"...)
+		dst = append(dst, "false"...)
+	case kind == '"' && rule.KeepsShape:
+		quoted, _ := json.Marshal(string(m.pseudonyms.shape(text))) // Any string has an encoding.
+		dst = append(dst, quoted...)
 	case kind == '"':
 		dst = append(m.pseudonyms.text(append(dst, '"'), text), '"')
+	case rule.KeepsShape:
+		dst = append(dst, m.pseudonyms.shape(text)...)
 	default:
 		m.pseudonyms.start(text)
 		dst = m.pseudonyms.number(dst, numberSyntax.FindSubmatch(text))
 	}
-	for _, f := range scalars(value) {
-		m.remember(rule, f.text, dst[start:])
-	}
-	if len(text) < len(value)-len(`""`) {
-		m.remember(rule, value[1:len(value)-1], dst[start:])
+	if m.search {
+		m.remember(rule, m.appendFields(nil, c, value, nil, 0), dst[start:])
 	}
 	return dst
 }
 
 // replaceRaw returns the replacement of data that is no document.
 func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err error) {
-	rule.found = true
+	rule.matches.add(m.record, true)
 	if len(data) == 0 {
 		return data, nil
 	}
@@ -210,7 +247,9 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 	case rule.With == nil && integer:
 		out = m.pseudonyms.binaryInteger(data)
 	case data[0] == '"' && data[len(data)-1] == '"' && json.Valid(data):
-		return m.replace(rule, nil, data), nil
+		return m.replace(rule, nil, nil, data), nil
+	case rule.KeepsShape && isText(data):
+		out = m.pseudonyms.shape(data)
 	case rule.With == nil:
 		out = m.pseudonyms.raw(data)
 	default:
@@ -218,9 +257,12 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 			out = Text(constant)
 		}
 	}
-	m.remember(rule, data, out)
-	if integer {
-		m.remember(rule, decimal(data), out)
+	if m.search {
+		forms := []field{{text: data, kind: kindText}}
+		if integer {
+			forms = append(forms, field{text: decimal(data), kind: kindNumber})
+		}
+		m.remember(rule, forms, out)
 	}
 	return out, nil
 }
@@ -243,140 +285,59 @@ func (k *rawKind) classify(data []byte) (integer, consistent bool) {
 	return k.integer && len(data) == k.length, k.integer || k.varies || !isBinaryInteger(data)
 }
 
-// Short texts recur by chance. An original counts as a copy if it has minCopy bytes, or minWholeCopy and is a whole
-// header, key, field of the key, or string with letters. maxSearch limits the bytes that the search reads for one record.
-const (
-	minWholeCopy = 4
-	minCopy      = 8
-	maxSearch    = 1 << 32
-)
-
-// isShortNumber reports whether an original, such as an amount, can equal a key by chance. Only an Audit can tell.
-func isShortNumber(text []byte) bool { return len(text) < minCopy && numberSyntax.Match(text) }
-
-func (m *Masker) remember(rule *activeRule, text, replacement []byte) {
-	if !rule.allowsCopyOf(text) && len(text) >= minWholeCopy && !bytes.Contains(replacement, text) {
-		m.originals = append(m.originals, original{bytes.Clone(text), rule})
-		if isShortNumber(text) {
-			rule.shortNumbers++
+// collectPart adds the unmasked fields of the key or the value to m.left.
+func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState) {
+	data, c, root := *r.Data(p), m.codecs[p], m.places[p]
+	switch {
+	case len(data) == 0 || state == replacedWhole || (p == capture.Key && m.opts.DropsKey):
+	case state == untouched && c.Decode(r) != nil:
+		m.left = appendRaw(m.left, data, root)
+	default:
+		for _, rule := range m.byPart[p] {
+			c.edit(&edit{with: func(dst, _ []byte) []byte { return append(dst, "null"...) }}, rule.Path)
+		}
+		first := len(m.left)
+		m.left = m.appendFields(m.left, c, c.document, root, 0)
+		for i := first; i < len(m.left) && c.isPositional(); i++ {
+			m.positional[p] |= m.left[i].contains()
+		}
+		// Protobuf that is not encoded again keeps the fields that its schema does not declare.
+		if state == untouched && c.format() == schema.Protobuf {
+			m.left = append(m.left, field{at: root, text: data})
 		}
 	}
 }
 
-// rememberBinary remembers the bytes for which a replaced string can stand. An ID that is base64 by chance decodes to
-// noise, in which an @ is no address.
-func (m *Masker) rememberBinary(rule *activeRule, c *Codec, text, replacement []byte) {
-	if data := c.binary(text); len(data) >= minCopy && (!rule.NewID || isText(data)) && !bytes.Contains(replacement, text) {
-		m.remember(rule, data, replacement)
-	}
-}
-
-// findCopies enforces M2.
-func (m *Masker) findCopies(r *capture.Record, remaining [capture.Parts][]byte) error {
-	if len(m.originals) == 0 {
-		return nil
-	}
-	if int64(len(m.originals))*int64(r.Size()) > maxSearch {
-		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
-	}
-	for p, data := range remaining {
-		if rule := m.copyIn(data); rule != nil {
-			return errCopy("the "+capture.Part(p).String(), rule)
-		}
-	}
-	for p, c := range m.codecs {
-		// The codec still has the document of a part that was masked.
-		masked := len(m.byPart[p]) > 0
-		if len(remaining[p]) == 0 || (!masked && c.Decode(r) != nil) {
+// collectHeaders adds the unmasked headers to m.left.
+func (m *Masker) collectHeaders(r *capture.Record) {
+	for _, h := range r.Headers {
+		masked := slices.ContainsFunc(m.headers, func(rule *activeRule) bool { return rule.matchesHeader(h.Name) })
+		dropped := m.opts.DropsHeader != nil && m.opts.DropsHeader(h.Name)
+		if name := string(h.Name); masked || dropped || name == schema.KeyHeader || name == schema.ValueHeader {
 			continue
 		}
-		if rule := m.copyInFields(c, masked); rule != nil {
-			return errCopy("the "+c.part.String(), rule)
-		}
+		var at *place
+		m.left, at = m.child(m.left, m.places[capture.Parts], h.Name)
+		m.left = appendRaw(m.left, h.Value, at)
 	}
-	for i, h := range r.Headers {
-		rule := cmp.Or(m.copyIn(h.Name), m.copyIn(h.Value))
-		if rule != nil && !m.dropsHeader(h.Name) {
-			return errCopy(fmt.Sprint("header number ", i+1), rule)
-		}
-	}
-	return nil
 }
 
-// copyInFields returns a rule whose original only decoding shows in the codec's document, or nil. searched says that
-// copyIn has seen the document itself, and not its encoding.
-func (m *Masker) copyInFields(c *Codec, searched bool) *activeRule {
-	isKey := c.part == capture.Key
-	if !isKey && c.format() == schema.JSON {
-		return nil
-	}
-	if !isKey && !searched {
-		if rule := m.copyIn(c.document); rule != nil {
-			return rule
-		}
-	}
-	for _, f := range scalars(c.document) {
-		var rule *activeRule
-		if isKey {
-			rule = m.copyIn(f.text)
-		}
-		if data := c.binary(f.text); rule == nil && len(data) >= minCopy {
-			rule = m.copyIn(data)
-		}
-		if rule != nil {
-			return rule
-		}
-	}
-	return nil
-}
-
-func errCopy(place string, rule *activeRule) error {
-	return fmt.Errorf("%s has a copy of %q: mask that too, or accept it with --allow-copies %[2]q", place, rule.Name)
-}
-
-// copyIn returns a rule whose original is in data, or nil. Only e-mail addresses match in any letter case, because other
-// text would then match field names and enums. It only counts short numbers.
-func (m *Masker) copyIn(data []byte) *activeRule {
-	has := func(data, text []byte) bool {
-		return bytes.Equal(data, text) || (bytes.Contains(data, text) && (len(text) >= minCopy || (isWord(text) && hasString(data, text))))
-	}
-	plain := unescape(data)
-	if isBinaryInteger(data) {
-		plain = decimal(data)
-	}
-	decoded := !bytes.Equal(plain, data)
-	lower := bytes.ToLower(plain)
-	for _, o := range m.originals {
-		isAddress := bytes.IndexByte(o.text, '@') > 0 && isText(o.text)
-		if has(data, o.text) || (decoded && has(plain, o.text)) || (isAddress && has(lower, bytes.ToLower(o.text))) {
-			if !isShortNumber(o.text) {
-				return o.rule
+// SchemaDependent returns a rule whose data could remain if the records were written with their fields in another order
+// than the Resolver's schemas have, or "" if there is none. It covers the records that an Audit has surveyed.
+func (m *Masker) SchemaDependent() string {
+	for p, rules := range m.byPart {
+		for _, rule := range rules {
+			possible := cmp.Or(rule.kinds, ^kinds(0))
+			// Addresses at the path confirm the schema only if the user expects them there.
+			if rule.Address || strings.HasSuffix(strings.ToLower(rule.Path), "mail") {
+				possible |= kindAddress
+			} else if possible&kindAddress != 0 {
+				possible |= kindText
 			}
-			o.rule.coincidences++
+			if !rule.Edit && m.positional[p]&possible != 0 {
+				return rule.Name
+			}
 		}
 	}
-	return nil
-}
-
-// hasString reports whether JSON has the text as a whole string that is not the name of a member.
-func hasString(document, text []byte) bool {
-	return slices.ContainsFunc(bytes.Split(document, fmt.Appendf(nil, `"%s"`, text))[1:], func(rest []byte) bool {
-		return !bytes.HasPrefix(bytes.TrimSpace(rest), []byte(":"))
-	})
-}
-
-var escapeSyntax = regexp.MustCompile(`(\\u[[:xdigit:]]{4})+|\\["\\/bfnrt]|%[[:xdigit:]]{2}`)
-
-// unescape decodes the escape sequences of JSON and of URLs.
-func unescape(data []byte) []byte {
-	if !bytes.ContainsAny(data, `\%`) {
-		return data
-	}
-	return escapeSyntax.ReplaceAllFunc(data, func(escape []byte) []byte {
-		if escape[0] == '%' {
-			decoded, _ := hex.AppendDecode(nil, escape[1:]) // The digits are valid.
-			return decoded
-		}
-		return Text(fmt.Appendf(nil, `"%s"`, escape))
-	})
+	return ""
 }

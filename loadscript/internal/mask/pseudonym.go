@@ -62,6 +62,8 @@ func (p *Pseudonyms) draw(dst []byte, alphabet string, n int) []byte {
 	return dst
 }
 
+const digits, letters, capitals = "0123456789", "abcdefghijklmnopqrstuvwxyz", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
 var (
 	numberSyntax = regexp.MustCompile(`^(-?)(0|[1-9]\d*)(?:\.(\d+))?([eE][-+]?\d+)?$`)
 	uuidSyntax   = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
@@ -72,7 +74,7 @@ var (
 // text appends a pseudonym of the original's kind, which needs no escaping in JSON. Numbers are recognized in text too,
 // because keys, and Protobuf's 64-bit integers in JSON, have that form.
 func (p *Pseudonyms) text(dst, original []byte) []byte {
-	const letters, minLetters = "abcdefghijklmnopqrstuvwxyz", 16
+	const minLetters = 16
 	if len(original) == 0 {
 		return dst
 	}
@@ -80,32 +82,45 @@ func (p *Pseudonyms) text(dst, original []byte) []byte {
 	if m := numberSyntax.FindSubmatch(original); m != nil && m[4] == nil {
 		return p.number(dst, m)
 	}
-	switch {
+	switch layout := timeLayout(original); {
 	case uuidSyntax.Match(original):
 		a, b := p.stream.Uint64(), p.stream.Uint64()
 		return fmt.Appendf(dst, "%08x-%04x-4%03x-8%03x-%012x", a>>32, a>>16&0xffff, a&0xfff, b>>52, b&(1<<48-1))
 	case emailSyntax.Match(original):
 		return append(p.draw(dst, letters, minLetters), "@example.com"...)
-	case unicode.IsDigit(rune(original[0])):
-		for _, layout := range timeLayouts {
-			if _, err := time.Parse(layout, string(original)); err == nil {
-				return time.Unix(int64(p.stream.Uint64()%(1<<30)), 0).UTC().AppendFormat(dst, layout)
-			}
-		}
+	case layout != "":
+		return time.Unix(int64(p.stream.Uint64()%(1<<30)), 0).UTC().AppendFormat(dst, layout)
 	}
 	// A multiple of four letters is also valid base64, which Protobuf's bytes need.
 	return p.draw(dst, letters, max(minLetters, len(original)&^3))
 }
 
-// number appends the pseudonym for a match of numberSyntax. A fraction keeps its precision and scale.
+// timeLayout returns the layout of a date or time, or "".
+func timeLayout(text []byte) string {
+	if len(text) == 0 || !unicode.IsDigit(rune(text[0])) {
+		return ""
+	}
+	for _, layout := range timeLayouts {
+		if _, err := time.Parse(layout, string(text)); err == nil {
+			return layout
+		}
+	}
+	return ""
+}
+
+// number appends the pseudonym for a match of numberSyntax.
 func (p *Pseudonyms) number(dst []byte, match [][]byte) []byte {
-	const digits = "0123456789"
 	if n, err := strconv.ParseInt(string(match[0]), 10, 64); err == nil {
 		return strconv.AppendInt(dst, p.integer(n), 10)
 	}
 	if n, err := strconv.ParseUint(string(match[0]), 10, 64); err == nil {
 		return strconv.AppendUint(dst, p.permute(n), 10)
 	}
+	return p.digits(dst, match)
+}
+
+// digits appends a number with the sign, precision and scale of a match of numberSyntax.
+func (p *Pseudonyms) digits(dst []byte, match [][]byte) []byte {
 	sign, whole, fraction, exponent := match[1], match[2], match[3], match[4]
 	first := digits[1:]
 	if whole[0] == '0' {
@@ -148,6 +163,36 @@ func (p *Pseudonyms) permute(n uint64) uint64 {
 	}
 }
 
+// shape returns a pseudonym with the original's letter case, digits and punctuation. A number stays a number. The usual
+// pseudonyms of times, UUIDs and e-mail addresses already keep their form, which random characters would not.
+func (p *Pseudonyms) shape(original []byte) (out []byte) {
+	if uuidSyntax.Match(original) || emailSyntax.Match(original) || timeLayout(original) != "" {
+		return p.text(nil, original)
+	}
+	p.start(original)
+	// Only a text without letters and digits equals its pseudonym in every try.
+	for try := 0; try == 0 || (try < 100 && bytes.Equal(out, original)); try++ {
+		out = out[:0]
+		if m := numberSyntax.FindSubmatch(original); m != nil {
+			out = p.digits(out, m)
+			continue
+		}
+		for _, r := range string(original) {
+			switch {
+			case unicode.IsDigit(r):
+				out = p.draw(out, digits, 1)
+			case unicode.IsUpper(r):
+				out = p.draw(out, capitals, 1)
+			case unicode.IsLetter(r) || unicode.IsMark(r):
+				out = p.draw(out, letters, 1)
+			default:
+				out = utf8.AppendRune(out, r)
+			}
+		}
+	}
+	return out
+}
+
 // raw returns the pseudonym of a key, value or header that is no document.
 func (p *Pseudonyms) raw(original []byte) []byte {
 	switch {
@@ -157,7 +202,7 @@ func (p *Pseudonyms) raw(original []byte) []byte {
 		return p.binaryInteger(original)
 	}
 	p.start(original)
-	return p.draw(nil, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz", max(len(original), 16))
+	return p.draw(nil, capitals+letters, max(len(original), 16))
 }
 
 func isText(data []byte) bool {

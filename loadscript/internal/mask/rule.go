@@ -1,7 +1,6 @@
 package mask
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -22,28 +21,25 @@ type Rule struct {
 	Part   capture.Part
 	Path   string
 
-	// Optional accepts that a record without the field may have its data under another name.
+	// Optional says that some records are expected to lack the field.
 	Optional bool
 	// AllowCopies accepts that an original remains elsewhere in its record.
 	AllowCopies bool
-	// NewID says that the rule makes an ID unique, and hides nothing: the key or other fields may keep the old one.
-	NewID bool
+	// Edit says that the rule hides nothing, so an Audit warns where it would otherwise fail.
+	Edit bool
+	// KeepsShape says that a pseudonym has letters, digits and punctuation where its original has them.
+	KeepsShape bool
 	// Address says that the user expects e-mail addresses in the field.
 	Address bool
 	// With appends the JSON that replaces an original. If it is nil, the original gets its pseudonym.
 	With func(dst, original []byte) []byte
-	// Deferred says that the caller replaces the field afterwards. The Masker only verifies that it can.
+	// Deferred says that the caller replaces this field of the value afterwards. The Masker only verifies that it can.
 	Deferred bool
-}
-
-// allowsCopyOf reports whether an original may remain in unmasked data. An e-mail address is never a mere ID.
-func (r *Rule) allowsCopyOf(original []byte) bool {
-	return r.AllowCopies || r.NewID && !bytes.Contains(original, []byte("@"))
 }
 
 var ruleSyntax = regexp.MustCompile(`^(?:([\w.-]+):)?(?:(key|value)((?:\.[^.?]+)*)|header\.([^?]+))(\?)?$`)
 
-// ParseRules parses rules of the form [TOPIC:]PATH[?][=JSON].
+// ParseRules parses rules of the form [TOPIC:]PATH[?][=JSON|=shape].
 func ParseRules(texts []string) (rules []Rule, err error) {
 	for _, text := range texts {
 		name, constant, hasConstant := strings.Cut(text, "=")
@@ -55,9 +51,10 @@ func ParseRules(texts []string) (rules []Rule, err error) {
 		if m[2] == "key" {
 			r.Part = capture.Key
 		}
-		if hasConstant {
+		r.KeepsShape = strings.TrimSpace(constant) == "shape"
+		if hasConstant && !r.KeepsShape {
 			if !json.Valid([]byte(constant)) {
-				return nil, fmt.Errorf(`the replacement of %s is not JSON, such as 0, null or "text" with its quotes`, name)
+				return nil, fmt.Errorf(`the replacement of %s is not JSON, such as 0, null or "text" with its quotes, or the word shape`, name)
 			}
 			r.With = func(dst, _ []byte) []byte { return append(dst, strings.TrimSpace(constant)...) }
 		}
@@ -79,9 +76,6 @@ func AllowCopies(rules []Rule, names []string) {
 }
 
 func (r *Rule) appliesTo(topic string) bool { return r.Topic == "" || r.Topic == topic }
-
-// field returns the last name of the path.
-func (r *Rule) field() string { return r.Path[strings.LastIndexByte(r.Path, '.')+1:] }
 
 // ChangesKeys reports whether a rule applies to the keys of a topic.
 func ChangesKeys(rules []Rule, topic string) bool {

@@ -14,6 +14,7 @@ type Problem struct {
 	Wrong   string   `json:"wrong,omitempty"`   // an unknown name
 	Among   []string `json:"among,omitempty"`   // candidates for Wrong; the printer suggests the closest
 	Example string   `json:"example,omitempty"` // correct usage, as code
+	Warning bool     `json:"warning,omitempty"` // a note that is printed as a warning
 }
 
 // Plan limits. They keep arithmetic exact and stop a typo ("1000h" for "1000s") from filling a disk.

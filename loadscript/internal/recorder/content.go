@@ -80,7 +80,7 @@ func (c *content) admit(ctx context.Context, r *capture.Record, codec uint8) (bo
 	return keep, nil
 }
 
-// rehearse masks all records without writing them. The originals in a renamed field or behind a mistyped path would
+// rehearse masks all records without writing them. The originals in a copy or behind a mistyped path would
 // otherwise be on the disk by the time that the capture is refused.
 func (r *recorder) rehearse(ctx context.Context) error {
 	if len(r.opts.Mask) == 0 {
@@ -100,9 +100,11 @@ func (r *recorder) rehearse(ctx context.Context) error {
 	if err := trial.copy(ctx); err != nil {
 		return err
 	}
-	if err := trial.content.audit.Err(); err != nil {
+	findings, err := trial.content.audit.Judge()
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
+	r.result.Notes, r.result.Warnings = findings.Notes, findings.Warnings
 	return nil
 }
 
@@ -110,7 +112,6 @@ func (r *recorder) rehearse(ctx context.Context) error {
 func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
 	defer cancel()
-	r.result.Notes = r.content.audit.Notes()
 	note := func(format string, args ...any) {
 		r.result.Notes = append(r.result.Notes, fmt.Sprintf(format, args...))
 	}

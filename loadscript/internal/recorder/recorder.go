@@ -51,8 +51,8 @@ type Result struct {
 	Records int64
 	// Unstable is the number of offsets in the range that an open transaction kept the recorder from reading.
 	Unstable int64
-	// Notes says what else the capture lacks.
-	Notes []string
+	// Notes says what else the capture lacks, and what stays unmasked. Warnings says where masking may have missed data.
+	Notes, Warnings []string
 }
 
 // ErrNoTopic means that a topic to capture does not exist.
