@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -72,28 +71,8 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 	return errors.Join(d.bind(slog.New(slog.DiscardHandler)), d.close())
 }
 
-// kafkaReceiveBuffer is Kafka's default of socket.receive.buffer.bytes.
-const kafkaReceiveBuffer = 102400
-
-// growsUnbounded reports whether a value of socket.receive.buffer.bytes selects autotuning that the broker cannot pause.
-func growsUnbounded(setting int) bool {
-	return setting <= 0 && runtime.GOOS == "linux" && !sockets.CanPauseAutotuning()
-}
-
-func (d *listeners) buffersOf(l config.Listener) sockets.Buffers {
-	buffers := d.buffers
-	if !l.InterBroker && growsUnbounded(buffers.Receive) {
-		buffers.Receive = kafkaReceiveBuffer
-	}
-	return buffers
-}
-
 // warnOfCappedBuffers logs each setting that asks for a larger socket buffer than the kernel allows.
 func warnOfCappedBuffers(c *config.Config, log *slog.Logger) {
-	if growsUnbounded(c.Int("socket.receive.buffer.bytes")) {
-		log.Info("clients' receive buffers have a fixed size before Linux 5.15; raise socket.receive.buffer.bytes for distant producers",
-			"bytes", kafkaReceiveBuffer)
-	}
 	const warning = "the kernel caps a socket buffer; raise the sysctl, or change the setting to -1"
 	if name := "socket.send.buffer.bytes"; (sockets.Buffers{Send: c.Int(name)}).Capped() {
 		log.Warn(warning, "setting", name, "sysctl", "net.core.wmem_max")
@@ -127,7 +106,7 @@ func (d *listeners) bind(log *slog.Logger) error {
 	// This comes last, because another listener may be configured for the same port of ::1.
 	for i, l := range d.configured {
 		if !l.InterBroker {
-			d.bound[i] = d.buffersOf(l).WithIPv6Loopback(d.bound[i], log)
+			d.bound[i] = d.buffers.WithIPv6Loopback(d.bound[i], log)
 		}
 	}
 	return nil
@@ -149,7 +128,7 @@ func (d *listeners) close() (err error) {
 
 func (d *listeners) listen(l config.Listener) (net.Listener, error) {
 	addr := l.Bind
-	ln, err := d.buffersOf(l).Listen(addr.Addr())
+	ln, err := d.buffers.Listen(addr.Addr())
 	switch {
 	case err == nil:
 		return ln, nil

@@ -58,7 +58,7 @@ func (b *Broker) followState() {
 	divide := func() {
 		stats := b.server.Stats()
 		plan := b.memory.Holding(b.state.Used() + int64(stats.Conns)*connectionBytes)
-		b.server.SetBudget(plan.RequestsBeside(stats.SocketReserved), largestRequest(b.o.Config, plan))
+		b.server.SetBudget(plan.RequestsBeside(stats.SocketUsed), largestRequest(b.o.Config, plan))
 		if plan == applied {
 			return
 		}

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
@@ -45,23 +44,20 @@ func produceUntilWindow(t *testing.T, c *harness.RawConn, bytes uint32) (records
 	return records
 }
 
+// Idle connections hold no bytes, so they must not cost a new producer its window, however large their buffers have grown.
 // If the broker sets SO_RCVBUF after the handshake, Linux 6.1 keeps the window at 64 KiB.
 func TestProducerWindowGrows(t *testing.T) {
-	for _, size := range []string{"-1", "200000"} { // The default of net.core.rmem_max allows no more.
+	// The default of net.core.rmem_max allows little more than 200000.
+	for size, window := range map[string]uint32{"-1": 1_000_000, "200000": 100_000} {
 		t.Run(size, func(t *testing.T) {
 			p := newCgroup(t).spawn(t, t.TempDir(), "socket.receive.buffer.bytes="+size)
-			c := harness.Dial(t, p.Endpoint)
-			c.CreateTopic("t", 1)
-			produceUntilWindow(t, c, 100_000)
-			if !sockets.CanPauseAutotuning() {
-				t.Skip("the kernel lacks SO_BUF_LOCK")
-			}
-			// Idle connections use up the initial buffers. That must cost nobody a connection or a window.
+			harness.Dial(t, p.Endpoint).CreateTopic("t", 1)
 			for range 500 {
 				harness.Must(t, harness.SendAPIVersions(harness.Dial(t, p.Endpoint)))
 			}
-			testenv.Eventually(t, "the broker logs it", func() bool { return strings.Contains(p.Log.String(), "smaller receive buffers") })
-			produceUntilWindow(t, harness.Dial(t, p.Endpoint), 200_000)
+			for range 20 {
+				produceUntilWindow(t, harness.Dial(t, p.Endpoint), window)
+			}
 		})
 	}
 }
@@ -73,10 +69,9 @@ func stallMemory() int { return testenv.Size(cgroupLimit/4, cgroupLimit) }
 func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
 	for _, acks := range []int16{-1, 0} {
 		t.Run(fmt.Sprint("acks=", acks), func(t *testing.T) {
-			s := newStalledBroker(t, acks, largeProduceRequest())
-			for range stallMemory() / (4 << 20) {
-				p := s.addProducer(t)
-				for range 3 { // This makes the kernel enlarge the buffer. KafkaJS can change acks on a connection.
+			s := newStalledBroker(t, acks, stallMemory()/(4<<20), largeProduceRequest())
+			for _, p := range s.producers {
+				for range 3 { // This would make the kernel enlarge an autotuned buffer. KafkaJS can change acks on a connection.
 					p.conn.Call(9, largeProduceRequest(), new(wire.ProduceResponse))
 					s.records.Add(1)
 				}
@@ -86,12 +81,11 @@ func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
 			produceUntilWindow(t, s.producers[0].conn, 100_000)
 		})
 	}
-	// Buffers of the configured size would exceed the whole memory limit.
 	t.Run("many producers", func(t *testing.T) {
 		request := harness.ProduceRequest("t", 0, harness.Batch(batch.NoProducerID, 0, 0, strings.Repeat("v", 60_000)))
-		s := newStalledBroker(t, 0, request, "socket.receive.buffer.bytes=200000")
-		for range stallMemory() / (384 << 10) {
-			harness.Must(t, s.addProducer(t).conn.Conn.(*net.TCPConn).SetWriteBuffer(200_000))
+		s := newStalledBroker(t, 0, stallMemory()/(384<<10), request)
+		for _, p := range s.producers {
+			harness.Must(t, p.conn.Conn.(*net.TCPConn).SetWriteBuffer(200_000))
 		}
 		s.flood(t)
 		s.checkRecords(t)
@@ -112,10 +106,11 @@ type stalledBroker struct {
 	peak      socketPeak
 }
 
-func newStalledBroker(t *testing.T, acks int16, request *wire.ProduceRequest, set ...string) *stalledBroker {
+// newStalledBroker sizes the receive buffers as docs/reference/limits.md advises, and connects the producers.
+func newStalledBroker(t *testing.T, acks int16, producers int, request *wire.ProduceRequest) *stalledBroker {
 	g, metrics := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
 	s := &stalledBroker{acks: acks, cgroup: g, metrics: metrics}
-	set = append(set, "http.listeners=http://"+metrics.String())
+	set := []string{"http.listeners=http://" + metrics.String(), fmt.Sprint("socket.receive.buffer.bytes=", stallMemory()/16/producers)}
 	if acks == 0 { // More of the requests then stay in the sockets.
 		set = append(set, "queued.max.request.bytes=4194304")
 	}
@@ -124,14 +119,12 @@ func newStalledBroker(t *testing.T, acks int16, request *wire.ProduceRequest, se
 	s.admin.CreateTopic("t", 1)
 	request.Acks = acks
 	s.frame = wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: 9}, request)
+	for range producers {
+		p := floodingProducer{conn: harness.Dial(t, s.Endpoint), frame: s.frame}
+		harness.Must(t, harness.SendAPIVersions(p.conn))
+		s.producers = append(s.producers, p)
+	}
 	return s
-}
-
-func (s *stalledBroker) addProducer(t *testing.T) floodingProducer {
-	p := floodingProducer{conn: harness.Dial(t, s.Endpoint), frame: s.frame}
-	harness.Must(t, harness.SendAPIVersions(p.conn))
-	s.producers = append(s.producers, p)
-	return p
 }
 
 // flood stalls the disk, has each producer send up to five requests, and checks the sockets' memory.

@@ -26,7 +26,7 @@ type Plan struct {
 }
 
 // bytesPerConnection is how much of the limit allows one connection. A connection takes less than half of it: two
-// stacks, its buffers and its allowance. Its smallest receive buffer takes a sixth. The default max.connections fits in 1 GiB.
+// stacks, its buffers and its allowance. The default max.connections fits in 1 GiB.
 const bytesPerConnection = 96 << 10
 
 // Divide reduces the wanted sizes to fit a limit. The budgets stay below it in total even if it comes from GOMEMLIMIT,
@@ -67,7 +67,7 @@ func (p Plan) Holding(bytes int64) Plan {
 	return Divide(p.Limit, p.Sizes)
 }
 
-// RequestsBeside returns the budget of requests while the kernel's socket buffers need so many bytes. Requests give way
+// RequestsBeside returns the budget of requests while the kernel's socket buffers hold so many bytes. Requests give way
 // to those too, down to a sixteenth of the limit.
 func (p Plan) RequestsBeside(socketBytes int64) int64 {
 	return max(p.Requests-socketBytes, min(p.Requests, p.Limit/16))

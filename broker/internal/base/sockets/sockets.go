@@ -17,12 +17,6 @@ type Memory struct {
 	Sent, SendBuffer        int64 // what the peer has yet to acknowledge, and its limit
 }
 
-// ReceiveBuffer describes how a receive buffer is sized.
-type ReceiveBuffer struct {
-	Size      int64
-	Autotuned bool // The kernel may enlarge it, and supports PauseAutotuning.
-}
-
 // Info describes a connection.
 type Info struct {
 	RTT         time.Duration // the lowest so far

@@ -39,7 +39,6 @@ type conn struct {
 	work      Work
 	socket    socketState
 	traffic   traffic
-	buffer    receiveBuffer
 	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
 	mu          sync.Mutex // guards the next three, and the sender while an inline response is written
@@ -153,8 +152,6 @@ func (c *conn) drain() {
 	c.timeout.Interrupt() // wakes a blocked read; read sees stopped
 }
 
-func (c *conn) noteRead(bytes int) { c.s.buffers.noteRead(&c.buffer, bytes) }
-
 // guard recovers from a panic in f (L4).
 func (c *conn) guard(f func() error) error { return c.s.guard(c.nc.RemoteAddr(), f) }
 
@@ -185,7 +182,7 @@ func (c *conn) report(what string, err error) {
 // read serves requests until the client disconnects, violates the protocol, or the connection drains.
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
-	in.tlsSocket, in.work, in.onRead = c.tlsSocket, &c.work, c.noteRead
+	in.tlsSocket, in.work = c.tlsSocket, &c.work
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, timer: c, protocol: c.listener.Protocol}
 	for dispatched := false; ; dispatched = true {
 		if err := c.applyRestrictions(&fr); err != nil {

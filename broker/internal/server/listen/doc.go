@@ -29,9 +29,7 @@
 //	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
 //	L8  Send buffers share one bound (scratch.go). A response releases its resources when it is sent or discarded.
 //	L9  One address cannot lock out the others (package fair), and a connection that waits for its rate holds no slot.
-//	L10 Bounding the kernel's socket buffers never discards an unread request, nor the response to a produce request. Beyond
-//	    16 KiB each, the receive buffers stay within twice Options.SocketBytes, except for the kernel's last step of growth,
-//	    and for half of it per listener after a burst of connections.
+//	L10 Bounding the kernel's socket buffers never discards an unread request, nor the response to a produce request.
 //
 // # Locks
 //

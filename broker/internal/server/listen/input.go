@@ -20,7 +20,6 @@ type input struct {
 	raw       syscall.RawConn // nil unless the connection is a bare socket
 	tlsSocket *tlsSocket      // nil: no TLS
 	work      *Work
-	onRead    func(bytes int) // may be nil
 	deadline  *sockets.ReadDeadline
 	buf       *[readAhead]byte // pooled; nil if nothing is buffered
 	left      []byte           // the unread part of buf
@@ -88,9 +87,6 @@ func (in *input) read(b []byte) (n int, err error) {
 			n, err = in.readTLS(b)
 		default:
 			n, err = in.conn.Read(b)
-		}
-		if in.onRead != nil {
-			in.onRead(n)
 		}
 		if n > 0 || !in.deadline.Extend(err) {
 			return n, err

@@ -172,7 +172,6 @@ func (s *Server) refuse(c *conn, err error) {
 		c.socket.resetOnClose() // See ErrReset.
 	}
 	_ = c.nc.Close() // nothing was sent or read
-	s.buffers.remove(&c.buffer)
 }
 
 // turnAway counts and reports a connection that a limit closes.
@@ -204,7 +203,6 @@ func (s *Server) register(c *conn) error {
 }
 
 func (s *Server) unregister(c *conn) {
-	s.buffers.remove(&c.buffer)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(c)

@@ -102,9 +102,7 @@ type Server struct {
 	limits    atomic.Pointer[Limits]
 	inline    atomic.Int32 // connections that wait for an inline response
 
-	buffers        *receiveBuffers // nil without Options.SocketBytes
-	socketBytes    atomic.Int64    // in the kernel's buffers, at the last sample
-	socketCapacity atomic.Int64    // the same if all receive buffers were full
+	socketBytes atomic.Int64 // in the kernel's buffers, at the last sample
 
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc
@@ -137,7 +135,6 @@ func Serve(listeners []Listener, o Options) *Server {
 	s.accepting, s.drained = context.WithCancel(context.Background())
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	if o.SocketBytes > 0 {
-		s.buffers = newReceiveBuffers(o.SocketBytes, listeners, &s.warnings)
 		s.wg.Go(s.watchSockets)
 	}
 	for _, d := range listeners {

@@ -16,7 +16,12 @@ import (
 // The kernel sizes socket buffers, but cgroup v2 charges them to the process, and kills it if they exceed its limit. Small
 // fixed buffers would slow distant clients down, and most buffers are empty. So the server limits only the unsent bytes of
 // each connection, which leaves its windows alone. It samples what the buffers hold, and resets consumers that do not read
-// when that exceeds the budget of Options.SocketBytes. receiveBuffers bounds the other direction in advance.
+// when that exceeds the budget of Options.SocketBytes.
+//
+// The server leaves receive buffers to the kernel and the operator, although a disk stall can fill them all. Three ways to
+// bound them were rejected. Rationing their capacity lets idle connections keep a distant producer's buffer small.
+// Discarding unread requests loses those with acks=0. Reducing a buffer makes the kernel drop packets for which it has
+// advertised room, and the client's retransmission timeout then doubles throughout the stall.
 
 const (
 	urgentAbove = 2 // times the budget
@@ -36,10 +41,9 @@ const (
 
 // socketShare returns a connection's share for its unsent bytes. It is a power of two, so that it seldom changes.
 func socketShare(budget int64, conns int) int64 {
-	return floorPowerOfTwo(min(max(budget/4/int64(max(conns, 1)), minSocketShare), ampleShare))
+	share := min(max(budget/4/int64(max(conns, 1)), minSocketShare), ampleShare)
+	return 1 << (bits.Len64(uint64(share)) - 1)
 }
-
-func floorPowerOfTwo(n int64) int64 { return 1 << (bits.Len64(uint64(n)) - 1) }
 
 // socketState is what the server knows of a connection's buffers. After initSocket, only watchSockets changes it.
 type socketState struct {
@@ -55,7 +59,7 @@ type socketState struct {
 
 func (k *socketState) held() int64 { return k.memory.Received + k.memory.Sent }
 
-// initSocket gives a new connection its share, and counts its receive buffer.
+// initSocket gives a new connection its share.
 func (s *Server) initSocket(c *conn) {
 	k := &c.socket
 	if k.tcp == nil || s.o.SocketBytes == 0 {
@@ -63,7 +67,6 @@ func (s *Server) initSocket(c *conn) {
 	}
 	k.rtt = sockets.InfoOf(k.tcp).RTT
 	k.setShare(socketShare(s.o.SocketBytes, s.Conns()+1))
-	s.buffers.add(&c.buffer, k.tcp)
 }
 
 func (k *socketState) setShare(share int64) {
@@ -91,7 +94,7 @@ func (k *socketState) observe(now time.Time, m sockets.Memory, active int64) {
 func (s *Server) watchSockets() {
 	for {
 		pause := longSampleInterval
-		if s.socketCapacity.Load() > urgentAbove*s.o.SocketBytes {
+		if s.socketBytes.Load() > s.o.SocketBytes {
 			pause = shortSampleInterval
 		}
 		if sleep.For(s.accepting, max(pause, time.Duration(s.Conns())*50*time.Microsecond)) != nil {
@@ -113,18 +116,20 @@ func (s *Server) sampleSockets(now time.Time) []*conn {
 	}
 	s.mu.Unlock()
 
-	var used, possible int64
+	var used, received int64
 	for _, c := range conns {
 		k := &c.socket
 		k.setShare(socketShare(s.o.SocketBytes, len(conns)))
 		k.observe(now, sockets.MemoryOf(k.tcp), c.active.Load())
-		s.buffers.observe(&c.buffer, k.memory.ReceiveBuffer)
 		k.kind = c.traffic.kind()
 		used += k.held()
-		possible += k.memory.ReceiveBuffer + k.memory.Sent
+		received += k.memory.Received
 	}
 	s.socketBytes.Store(used)
-	s.socketCapacity.Store(possible)
+	if received > urgentAbove*s.o.SocketBytes {
+		s.warnings.warn("receive buffers", "unread requests in socket buffers exceed a quarter of the memory limit; "+
+			"set socket.receive.buffer.bytes to bound them, or raise the limit", "bytes", received)
+	}
 	return conns
 }
 

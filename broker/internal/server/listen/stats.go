@@ -9,7 +9,6 @@ type Stats struct {
 	BudgetUsed, BudgetBytes    int64 // memory for in-flight requests
 	BudgetWaiting              int   // connections waiting for memory
 	SocketUsed, SocketBytes    int64 // the kernel's buffers
-	SocketReserved             int64 // what to keep free for them; at least SocketUsed
 	Handshakes                 []Handshakes
 }
 
@@ -27,10 +26,6 @@ func (s *Server) Stats() Stats {
 		ReceivedBytes: s.Received.Load(), CopiedBytes: s.Sent.CopiedBytes.Load(), SendfileBytes: s.Sent.SendfileBytes.Load(),
 	}
 	out.SocketUsed, out.SocketBytes = s.socketBytes.Load(), s.o.SocketBytes
-	out.SocketReserved = out.SocketUsed
-	if capacity := s.socketCapacity.Load(); capacity > s.o.SocketBytes {
-		out.SocketReserved = max(out.SocketUsed, capacity)
-	}
 	u := s.budget.usage()
 	out.BudgetUsed, out.BudgetBytes, out.BudgetWaiting = u.Used, u.Size, u.Waiting
 	for _, d := range s.listeners {
