@@ -37,7 +37,7 @@ RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags iouring -ldflags "
 FROM scratch
 COPY --from=build /out/ /
 USER 10001:10001
-ENV STREAMBUS_LOG_DIRS=/var/lib/streambus
+ENV STREAMBUS_IN_IMAGE=true STREAMBUS_LOG_DIRS=/var/lib/streambus
 VOLUME /var/lib/streambus
 EXPOSE 9092 9644 9645
 STOPSIGNAL SIGTERM

@@ -34,7 +34,8 @@ func startContainer(t *testing.T, environment string, command ...string) *contai
 		t.Skip("the image needs root, busybox-static and bash-static")
 	}
 	c := &container{t: t, root: testenv.MemDir(t),
-		env: append(strings.Fields(environment), "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "STREAMBUS_LOG_DIRS=/var/lib/streambus")}
+		env: append(strings.Fields(environment), "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+			"STREAMBUS_IN_IMAGE=true", "STREAMBUS_LOG_DIRS=/var/lib/streambus")}
 	if out, err := exec.Command("sh", "image/assemble.sh", c.root, busybox, bash).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

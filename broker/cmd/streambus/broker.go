@@ -42,6 +42,7 @@ type brokerOptions struct {
 	waitForConfig bool
 	io            string
 	port          uint16
+	imagePort     uint16 // port, if the container can publish it; see imageListeners
 	nodes         int
 	level         slog.Level
 
@@ -86,7 +87,8 @@ ignored, but a misspelled STREAMBUS_ setting fails the startup.`,
 	o.flags(c)
 	f := c.Flags()
 	f.BoolVar(&o.dev, "dev", false, "use settings for development and tests, and print the address on standard output when ready")
-	f.Uint16Var(&o.port, "port", 9092, "listen for plaintext clients on this `PORT` of 127.0.0.1 (the setting listeners); 0 picks a free one")
+	f.Uint16Var(&o.port, "port", 9092,
+		"listen for plaintext clients on this `PORT` of 127.0.0.1, or with --insecure in the image of all interfaces; 0 picks a free one")
 	f.BoolVar(&o.insecure, "insecure", false,
 		"allow listeners without TLS or authentication on non-loopback addresses (or set "+config.InsecureVariable+"=true)")
 	f.BoolVar(&o.waitForConfig, "wait-for-config", false,
@@ -143,6 +145,11 @@ func (o *brokerOptions) run(given func(flag string) bool) (err error) {
 
 // applyFlags turns the flags that stand for settings into settings, and reads the variable for --insecure.
 func (o *brokerOptions) applyFlags(given func(flag string) bool) (err error) {
+	if value := os.Getenv(config.InsecureVariable); value != "" && !given("insecure") {
+		if o.insecure, err = strconv.ParseBool(value); err != nil {
+			return fmt.Errorf("%w: %s = %q: it must be true or false", config.ErrInvalid, config.InsecureVariable, value)
+		}
+	}
 	if o.io != "" {
 		o.set = append(o.set, "disk.io="+o.io)
 	}
@@ -150,18 +157,17 @@ func (o *brokerOptions) applyFlags(given func(flag string) bool) (err error) {
 		if slices.ContainsFunc(o.set, func(kv string) bool { return strings.HasPrefix(kv, "listeners=") }) {
 			return fmt.Errorf("%w: --port and --set listeners both choose the address: pass one of them", errUsage)
 		}
-		o.set = append(o.set, fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", o.port))
+		if o.insecure && config.InImage(os.Environ()) && o.port != 0 && !given("nodes") {
+			o.imagePort = o.port
+		} else {
+			o.set = append(o.set, fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", o.port))
+		}
 	}
 	if given("port") && o.port == 0 { // several such brokers run side by side
 		o.set = slices.Insert(o.set, 0, "http.listeners=http://127.0.0.1:0", "web.listeners=http://127.0.0.1:0")
 	}
 	if o.waitForConfig && o.file == "" {
 		return fmt.Errorf("%w: --wait-for-config needs --config FILE", errUsage)
-	}
-	if value := os.Getenv(config.InsecureVariable); value != "" && !given("insecure") {
-		if o.insecure, err = strconv.ParseBool(value); err != nil {
-			return fmt.Errorf("%w: %s = %q: it must be true or false", config.ErrInvalid, config.InsecureVariable, value)
-		}
 	}
 	return nil
 }
@@ -172,7 +178,7 @@ func (o *brokerOptions) complete() (temporary *tempdir.Dir, err error) {
 	if invalid != nil {
 		return nil, nil // reported later: the settings of --nodes are valid only for its brokers
 	}
-	o.set = append(o.set, imageListeners(cfg, os.Environ(), o.insecure)...)
+	o.set = append(o.set, imageListeners(cfg, os.Environ(), o.insecure, o.imagePort)...)
 	if cfg.DataDir() == "" && o.dev {
 		temporary, err = tempdir.Create("", "streambus-dev-")
 		if err == nil {
@@ -180,7 +186,9 @@ func (o *brokerOptions) complete() (temporary *tempdir.Dir, err error) {
 		}
 		return temporary, err
 	}
-	o.dataDir = cmp.Or(o.dataDir, composeDataDir(cfg.DataDir(), os.Getenv, holdsBroker, disk.OS{}.IsMountPoint))
+	if config.InImage(os.Environ()) {
+		o.dataDir = cmp.Or(o.dataDir, composeDataDir(cfg.DataDir(), os.Getenv, holdsBroker, disk.OS{}.IsMountPoint))
+	}
 	return nil, nil
 }
 
@@ -242,7 +250,7 @@ func runBroker(ctx context.Context, o *brokerOptions, log *slog.Logger) error {
 	if err != nil {
 		return withDataDirHint(err, cfg.DataDir())
 	}
-	if warning := containerLoopbackWarning(os.Getpid(), cfg); warning != "" {
+	if warning := containerLoopbackWarning(os.Getpid(), cfg, o.insecure); warning != "" {
 		log.Warn(warning)
 	}
 	defer linkDataDir(cfg.DataDir(), log)()

@@ -18,7 +18,7 @@ import (
 
 // containerLoopbackWarning returns a warning if the broker runs in a container and listens only on loopback, where
 // published ports cannot reach it. A broker has PID 1 only in a container.
-func containerLoopbackWarning(pid int, cfg *config.Config) string {
+func containerLoopbackWarning(pid int, cfg *config.Config, insecure bool) string {
 	if pid != 1 {
 		return ""
 	}
@@ -27,12 +27,16 @@ func containerLoopbackWarning(pid int, cfg *config.Config) string {
 			return ""
 		}
 	}
+	advice := "set " + config.InsecureVariable + "=true in its environment"
+	if insecure {
+		advice = "pass --set listeners=PLAINTEXT://:PORT"
+	}
 	return "the broker listens only on loopback, so it is unreachable from outside its container, even through published ports. " +
-		"To accept outside clients without TLS or authentication, set " + config.InsecureVariable + "=true in its environment"
+		"To accept outside clients without TLS or authentication, " + advice
 }
 
 // imageDataDir is where the image keeps its data, by setting dataDirVariable.
-const imageDataDir = config.ImageDataDir
+const imageDataDir = "/var/lib/streambus"
 
 // kafkaVolumes are where compose files mount the volumes of Kafka's images, and the data directory in each.
 var kafkaVolumes = []struct{ mount, data string }{
@@ -56,17 +60,19 @@ func composeDataDir(configured string, getenv func(string) string, inUse, mounte
 	return ""
 }
 
-// imageListeners returns the default listener of Kafka's images as settings, if the broker runs in the image, has no
-// listener configured, and may use plaintext.
-func imageListeners(cfg *config.Config, environ []string, insecure bool) []string {
-	if !insecure || !config.InImage(environ) || cfg.Value("listeners").Source != config.Default {
+// imageListeners returns the default listener of Kafka's images as settings, if the broker runs in the image and may use
+// plaintext. A port other than 0 is that of --port, and overrides a configured listener.
+func imageListeners(cfg *config.Config, environ []string, insecure bool, port uint16) []string {
+	if !insecure || !config.InImage(environ) || (port == 0 && cfg.Value("listeners").Source != config.Default) {
 		return nil
 	}
+	port = cmp.Or(port, 9092)
+	listeners := fmt.Sprint("listeners=PLAINTEXT://:", port)
 	bitnami := slices.ContainsFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, "KAFKA_CFG_") })
 	if bitnami || cfg.Value("advertised.listeners").Source != config.Default {
-		return []string{"listeners=PLAINTEXT://:9092"} // Bitnami's image advertises the host name
+		return []string{listeners} // Bitnami's image advertises the host name
 	}
-	return []string{"listeners=PLAINTEXT://:9092", "advertised.listeners=PLAINTEXT://localhost:9092"}
+	return []string{listeners, fmt.Sprint("advertised.listeners=PLAINTEXT://localhost:", port)}
 }
 
 // dataDirLink leads to the data directory of the broker in this container, however that was chosen. /dev/shm is private

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,8 +30,11 @@ func TestContainerLoopbackWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if warning := containerLoopbackWarning(c.pid, cfg); (warning != "") != c.warns {
+		if warning := containerLoopbackWarning(c.pid, cfg, false); (warning != "") != c.warns {
 			t.Errorf("PID %d with listeners %q: warning %q", c.pid, c.listeners, warning)
+		}
+		if warning := containerLoopbackWarning(c.pid, cfg, true); strings.Contains(warning, config.InsecureVariable) {
+			t.Errorf("a broker with --insecure advises it: %s", warning)
 		}
 	}
 }
@@ -58,21 +63,49 @@ func TestComposeDataDir(t *testing.T) {
 }
 
 func TestImageListeners(t *testing.T) {
-	const image = dataDirVariable + "=" + imageDataDir + " "
+	const image = config.ImageVariable + "=true "
 	for environment, want := range map[string]string{
 		image + "STREAMBUS_INSECURE=true":                                   "listeners=PLAINTEXT://:9092 advertised.listeners=PLAINTEXT://localhost:9092",
 		image + "STREAMBUS_INSECURE=true KAFKA_CFG_NODE_ID=0":               "listeners=PLAINTEXT://:9092",
 		image + "STREAMBUS_INSECURE=true KAFKA_LISTENERS=PLAINTEXT://:1234": "",
 		image + "STREAMBUS_INSECURE=false":                                  "",
-		"STREAMBUS_INSECURE=true":                                           "", // outside the image
+		"STREAMBUS_INSECURE=true STREAMBUS_LOG_DIRS=" + imageDataDir:        "", // outside the image
 	} {
 		environ := strings.Fields(environment)
 		cfg, err := config.Load(config.Sources{Environ: environ})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(imageListeners(cfg, environ, strings.Contains(environment, "INSECURE=true")), " "); got != want {
+		if got := strings.Join(imageListeners(cfg, environ, strings.Contains(environment, "INSECURE=true"), 0), " "); got != want {
 			t.Errorf("%s: %q, want %q", environment, got, want)
+		}
+	}
+}
+
+// Under --insecure, a container must be able to publish the port of --port.
+func TestPortInImage(t *testing.T) {
+	for _, c := range []struct {
+		image, insecure, nodes bool
+		port                   uint16
+		want                   string
+	}{
+		{true, true, false, 19092, "PLAINTEXT://:19092 PLAINTEXT://localhost:19092"},
+		{true, true, false, 0, "PLAINTEXT://127.0.0.1:0 "},
+		{true, true, true, 19092, "PLAINTEXT://127.0.0.1:19092 "},
+		{true, false, false, 19092, "PLAINTEXT://127.0.0.1:19092 "},
+		{false, true, false, 19092, "PLAINTEXT://127.0.0.1:19092 "},
+	} {
+		t.Setenv(config.ImageVariable, fmt.Sprint(c.image))
+		t.Setenv(config.InsecureVariable, fmt.Sprint(c.insecure))
+		o := brokerOptions{port: c.port}
+		errFlags := o.applyFlags(func(flag string) bool { return flag == "port" || (flag == "nodes" && c.nodes) })
+		_, errComplete := o.complete()
+		cfg, err := o.load()
+		if err := errors.Join(errFlags, errComplete, err); err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.Value("listeners").Raw + " " + cfg.Value("advertised.listeners").Raw; got != c.want {
+			t.Errorf("%+v: %s", c, got)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (l *loader) environ(env []string) {
 	for _, kv := range env {
 		name, raw, _ := strings.Cut(kv, "=")
 		rest, ok := strings.CutPrefix(name, "STREAMBUS_")
-		if !ok || rest == "" || name == FailpointsVariable || name == InsecureVariable || serviceLink.MatchString(kv) {
+		if !ok || rest == "" || slices.Contains([]string{FailpointsVariable, InsecureVariable, ImageVariable}, name) || serviceLink.MatchString(kv) {
 			continue
 		}
 		key := EnvKey(rest)

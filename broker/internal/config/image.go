@@ -8,13 +8,12 @@ import (
 	"strings"
 )
 
-// ImageDataDir is where the container image keeps its data. The image is recognized by the variable that says so.
-const ImageDataDir = "/var/lib/streambus"
+// ImageVariable is true in the container image. It is not a setting. No setting could identify the image, because other
+// installations may have the same value, as the systemd unit does for the data directory.
+const ImageVariable = "STREAMBUS_IN_IMAGE"
 
 // InImage reports whether an environment is that of the container image.
-func InImage(environ []string) bool {
-	return slices.Contains(environ, "STREAMBUS_LOG_DIRS="+ImageDataDir)
-}
+func InImage(environ []string) bool { return slices.Contains(environ, ImageVariable+"=true") }
 
 // hostNameVariables are how older images name a listener. advertiseHostName reads them.
 var hostNameVariables = []string{"KAFKA_ADVERTISED_HOST_NAME", "KAFKA_ADVERTISED_PORT", "KAFKA_PORT"}

@@ -2,13 +2,16 @@ package config
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
 func loadImage(t *testing.T, insecure bool, environment string) *Config {
 	t.Helper()
-	c, err := Load(Sources{Insecure: insecure, Environ: append(strings.Fields(environment), "STREAMBUS_LOG_DIRS="+ImageDataDir)})
+	c, err := Load(Sources{Insecure: insecure, Environ: append(strings.Fields(environment), ImageVariable+"=true")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,9 +44,29 @@ func TestHTTPListenersInImage(t *testing.T) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
-	c, err := Load(Sources{Insecure: true, Set: []string{"listeners=PLAINTEXT://:9092"}})
-	if web, _, _ := c.Web(); err != nil || !web.Loopback() {
-		t.Errorf("outside the image: %v, %v", web, err)
+}
+
+// The systemd unit has the image's data directory, but its HTTP listeners must stay on loopback.
+func TestOnlyTheImageOpensHTTPListeners(t *testing.T) {
+	for file, want := range map[string]string{
+		"Dockerfile": "http://:9644 http://:9645", "streambus.service": "http://127.0.0.1:9644 http://127.0.0.1:9645",
+	} {
+		text, err := os.ReadFile(filepath.Join("../../../deploy", file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var environ []string
+		for _, m := range regexp.MustCompile(`(?m)^(?:ENV |Environment=)(.*)`).FindAllStringSubmatch(string(text), -1) {
+			environ = append(environ, strings.Fields(m[1])...)
+		}
+		c, err := Load(Sources{Insecure: true, Environ: environ, Set: []string{"listeners=PLAINTEXT://:9092"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := c.Value("http.listeners").Raw + " " + c.Value("web.listeners").Raw
+		if got != want || c.DataDir() != "/var/lib/streambus" || len(c.Warnings) > 0 {
+			t.Errorf("%s: %s with the data in %s, want %s; warnings: %q", file, got, c.DataDir(), want, c.Warnings)
+		}
 	}
 }
 
@@ -63,14 +86,14 @@ func TestVariablesOfOlderImages(t *testing.T) {
 			t.Errorf("%s: %s", environment, got)
 		}
 	}
-	lines := []string{"KAFKA_CREATE_TOPICS=a:3:1\nb:1:1\n", "KAFKA_CREATE_TOPICS_SEPARATOR=$'\n'", "STREAMBUS_LOG_DIRS=" + ImageDataDir}
+	lines := []string{"KAFKA_CREATE_TOPICS=a:3:1\nb:1:1\n", "KAFKA_CREATE_TOPICS_SEPARATOR=$'\n'", ImageVariable + "=true"}
 	if c, err := Load(Sources{Environ: lines}); err != nil || len(c.BootstrapTopics()) != 2 {
 		t.Errorf("one topic per line: %v", err)
 	}
 	if c, err := Load(Sources{Environ: []string{"KAFKA_CREATE_TOPICS=true"}}); err != nil || c.BootstrapTopics() != nil {
 		t.Errorf("outside the image: %v", err)
 	}
-	_, err := Load(Sources{Environ: []string{"KAFKA_CREATE_TOPICS=a:many", "STREAMBUS_LOG_DIRS=" + ImageDataDir}})
+	_, err := Load(Sources{Environ: []string{"KAFKA_CREATE_TOPICS=a:many", ImageVariable + "=true"}})
 	if err == nil || !strings.Contains(err.Error(), "KAFKA_CREATE_TOPICS") {
 		t.Error(err)
 	}
