@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"html"
 	"net"
 	"net/http"
@@ -245,6 +246,25 @@ func TestConsoleForms(t *testing.T) {
 }
 
 // Any broker shows the whole cluster as the user, and says what it cannot show (W9).
+// Every tab of a topic has its totals, and the overview counts what the list of topics shows.
+func TestConsoleTotals(t *testing.T) {
+	t.Parallel()
+	b := harness.StartWeb(t)
+	b.SeedTopic("orders", "one", "two", "three")
+	b.SeedGroup("billing", "orders", 0) // This creates an internal topic.
+	v := b.Visitor()
+	v.Get("/console/topics?internal=1").Want(http.StatusOK, "__consumer_offsets")
+	v.Get("/console/").Want(http.StatusOK, "Partitions 1 in 1 topic ")
+
+	sizes, err := b.Root.PartitionSizes(t.Context())
+	harness.Must(t, err)
+	for _, tab := range []string{"", "/partitions", "/groups", "/schema", "/settings", "/access"} {
+		v.Get("/console/topics/orders"+tab).Want(http.StatusOK, fmt.Sprintf("3 records · %d B · 1 partition ·", sizes["orders"][0]))
+	}
+	// The size needs a permission on the cluster.
+	b.Login("reader", "allow read topic orders").Get("/console/topics/orders").Want(http.StatusOK, "3 records · 1 partition ·")
+}
+
 func TestConsoleInCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.AnyWeb, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -70,7 +70,6 @@ func (r *request) ownOverview() (o admin.Overview, err error) {
 	topics, err := r.admin.TopicsHealth(r.ctx)
 	offline, underReplicated := 0, 0
 	for _, t := range topics {
-		o.Topics, o.Partitions = o.Topics+1, o.Partitions+t.Partitions
 		offline, underReplicated = offline+t.Offline, underReplicated+t.UnderReplicated
 	}
 	if offline > 0 {
@@ -85,7 +84,8 @@ func (r *request) ownOverview() (o admin.Overview, err error) {
 // overview is the data of the first page.
 type overview struct {
 	cluster
-	Groups     []groupRow // the first few that have a problem, furthest behind first
+	Listed     struct{ Topics, Partitions int } // those in the list of topics, which omits the internal ones
+	Groups     []groupRow                       // the first few that have a problem, furthest behind first
 	MoreGroups int
 	Worst      *groupRow // the group that is furthest behind
 	Rates      observe.Rates
@@ -99,18 +99,26 @@ type overview struct {
 func overviewPage(r *request) (any, error) {
 	const maxGroups = 3
 	var (
-		o       overview
-		groups  []groupRow
-		traffic observe.Traffic
-		err     error
+		o              overview
+		groups         []groupRow
+		traffic        observe.Traffic
+		topics         []admin.TopicHealth
+		err, topicsErr error
 	)
 	concurrently(func() { o.cluster, err = r.brokers() }, func() { groups = r.groups(observe.GroupsQuery{}) },
-		func() { o.Bucket = r.bucket() },
+		func() { o.Bucket = r.bucket() }, func() { topics, topicsErr = r.admin.TopicsHealth(r.ctx) },
 		func() { traffic = r.observer().Traffic(r.ctx, observe.TrafficQuery{Window: r.window()}) })
 	if err != nil {
 		return nil, err
 	}
 	r.warnMissing(traffic.Missing)
+	r.warn(topicsErr)
+	for _, t := range topics {
+		if !t.Internal {
+			o.Listed.Topics++
+			o.Listed.Partitions += t.Partitions
+		}
+	}
 	groups = slices.DeleteFunc(groups, func(g groupRow) bool { return g.Diagnosis.Cause == observe.Abandoned })
 	slices.SortStableFunc(groups, func(a, b groupRow) int { return cmp.Compare(b.Behind, a.Behind) })
 	if len(groups) > 0 {

@@ -152,9 +152,10 @@ type request struct {
 	holder      string // of its slots
 	status      int    // of a page that has no error
 
-	Section string
-	Topic   admin.TopicHealth // set by loadTopic
-	Data    any
+	Section  string
+	Topic    admin.TopicHealth // set by loadTopic
+	Contents topicContents     // set by loadTopic
+	Data     any
 
 	mu       sync.Mutex
 	Warnings []string // about data that the page lacks

@@ -117,10 +117,47 @@ func totalSize(sizes map[int32]int64, partitions int) (total int64) {
 	return total
 }
 
-// loadTopic sets r.Topic to the topic in the path, for the block "topic-head". It never creates the topic (W5).
+// topicContents is what a topic holds. A negative number is unknown.
+type topicContents struct {
+	Partitions    []partitionRow
+	Records, Size int64 // Size is that of one replica of each partition.
+	Rates         observe.Rates
+}
+
+// loadTopic sets r.Topic and r.Contents to the topic in the path, for the block "topic-head". It never creates the topic (W5).
 func (r *request) loadTopic() (err error) {
-	r.Topic, err = r.topicNamed(r.PathValue("topic"))
-	return err
+	if r.Topic, err = r.topicNamed(r.PathValue("topic")); err != nil {
+		return err
+	}
+	var sizes map[int32]int64
+	var partitions []admin.Partition
+	var traffic observe.Traffic
+	concurrently(func() { sizes = r.partitionSizes()[r.TopicName()] }, func() {
+		traffic = r.observer().Traffic(r.ctx, observe.TrafficQuery{Topics: []string{r.TopicName()}}) // also finds hung brokers
+		r.warnMissing(traffic.Missing)
+	}, func() {
+		var err error
+		partitions, err = r.admin.Partitions(r.optional, r.TopicName())
+		r.warnOptional(err)
+	})
+
+	c := topicContents{Size: totalSize(sizes, r.Topic.Partitions), Rates: traffic.Topics[r.TopicName()]}
+	if len(partitions) < r.Topic.Partitions {
+		c.Records = -1
+	}
+	for _, p := range partitions {
+		row := partitionRow{Partition: p, ID: p.Partition, Records: -1, Size: -1,
+			OutOfSync: slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return slices.Contains(p.ISR, b) })}
+		if size, ok := sizes[p.Partition]; ok {
+			row.Size = size
+		}
+		if p.Start >= 0 && p.End >= 0 {
+			row.Records = p.End - p.Start
+		}
+		c.Partitions, c.Records = append(c.Partitions, row), addKnown(c.Records, row.Records)
+	}
+	r.Contents = c
+	return nil
 }
 
 func (r *request) topicNamed(name string) (t admin.TopicHealth, err error) {
@@ -149,40 +186,11 @@ func partitionsPage(r *request) (any, error) {
 	if err := r.loadTopic(); err != nil {
 		return nil, err
 	}
-	var sizes map[int32]int64
-	var partitions []admin.Partition
-	var traffic observe.Traffic
-	concurrently(func() { sizes = r.partitionSizes()[r.TopicName()] }, func() {
-		traffic = r.observer().Traffic(r.ctx, observe.TrafficQuery{Topics: []string{r.TopicName()}})
-		r.warnMissing(traffic.Missing)
-	}, func() {
-		var err error
-		partitions, err = r.admin.Partitions(r.optional, r.TopicName())
-		r.warnOptional(err)
-	})
-	page := struct {
-		table[partitionRow]
-		Records, Size int64
-		Rates         observe.Rates
-	}{Size: totalSize(sizes, r.Topic.Partitions), Rates: traffic.Topics[r.TopicName()]}
-	rows := make([]partitionRow, len(partitions))
-	for i, p := range partitions {
-		rows[i] = partitionRow{Partition: p, ID: p.Partition, Records: -1, Size: -1,
-			OutOfSync: slices.DeleteFunc(slices.Clone(p.Replicas), func(b int32) bool { return slices.Contains(p.ISR, b) })}
-		if size, ok := sizes[p.Partition]; ok {
-			rows[i].Size = size
-		}
-		if p.Start >= 0 && p.End >= 0 {
-			rows[i].Records = p.End - p.Start
-		}
-		page.Records = addKnown(page.Records, rows[i].Records)
-	}
-	page.table = tableOf(r, rows, nil, orders[partitionRow]{
+	return tableOf(r, r.Contents.Partitions, nil, orders[partitionRow]{
 		"id":      func(a, b partitionRow) int { return cmp.Compare(a.ID, b.ID) },
 		"records": func(a, b partitionRow) int { return cmp.Compare(a.Records, b.Records) },
 		"size":    func(a, b partitionRow) int { return cmp.Compare(a.Size, b.Size) },
-	})
-	return page, nil
+	}), nil
 }
 
 // addKnown adds two counts, of which a negative one means unknown.
