@@ -103,6 +103,8 @@ func TestChartWithAllValues(t *testing.T) {
 func TestChartRefusesMistakes(t *testing.T) {
 	t.Parallel()
 	for set, want := range map[string]string{
+		"seccompProfile.type=Localhost":       "localhostProfile",
+		"seccompProfile.localhostProfile=a":   "seccompProfile",
 		"userID=0":                            "userID",
 		"enabled=false":                       "condition",
 		"fullnameOverride=Events":             "fullnameOverride",
@@ -135,6 +137,10 @@ func TestChartWithValuesFiles(t *testing.T) {
 		"config: {super.users: ['User:admin', 'Group:ops']}":                  "--set=super.users=User:admin;Group:ops",
 		"userID: auto": "runAsNonRoot: true\n        fsGroupChangePolicy",
 		"podAnnotations:\nmonitoring: {enabled: true, labels: ~}": "kind: PodMonitor",
+
+		"seccompProfile: ~": "seccompProfile: {type: RuntimeDefault}",
+		"seccompProfile: {type: Localhost, localhostProfile: a.json}": "{drop: [ALL]}\n            seccompProfile: " +
+			`{"localhostProfile":"a.json","type":"Localhost"}`,
 	} {
 		file := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(file, []byte(values), 0o644); err != nil {

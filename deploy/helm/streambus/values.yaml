@@ -93,6 +93,11 @@ stopWaitSeconds: 900
 userID: 10001
 groupID: 0 # which also owns the volumes; 0: the same as userID, a number or `auto`
 
+# The seccomp profile of the brokers' containers. The default is RuntimeDefault, which blocks io_uring. To allow it, copy
+# deploy/seccomp.json to /var/lib/kubelet/seccomp/streambus.json on each node, and set
+# {type: Localhost, localhostProfile: streambus.json}.
+seccompProfile: {}
+
 # For the brokers' pods. The jobs get the node selector and the tolerations too.
 nodeSelector: {}
 tolerations: []

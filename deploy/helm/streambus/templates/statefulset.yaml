@@ -133,6 +133,9 @@ spec:
             failureThreshold: 6
           resources: {{- toYaml $v.resources | nindent 12 }}
           {{- include "streambus.containerSecurity" . | nindent 10 }}
+            {{- with $v.seccompProfile }}{{/* Sidecars keep the pod's profile, because this one may allow only the broker's calls. */}}
+            seccompProfile: {{ toJson . }}
+            {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/streambus}
             {{- if $v.tls.secretName }}
