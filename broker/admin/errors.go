@@ -66,11 +66,37 @@ var selfEvident = []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.TopicAlreadyE
 var genericAdvice = []*kerr.Error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.KafkaStorageError,
 	kerr.PolicyViolation, kerr.SecurityDisabled, kerr.TopicDeletionDisabled}
 
-// explain wraps err with the failed operation and with advice.
+// explain wraps err with the failed operation and with advice. After a connection has failed, it contacts the cluster
+// again, to find out whether an advertised address is at fault.
 func (c *Client) explain(what string, err error) error {
 	if err == nil {
 		return nil
 	}
+	explained := c.advise(what, err)
+	if !client.ConnectionFailed(err) || errors.Is(err, context.Canceled) {
+		return explained
+	}
+	wrong := c.misadvertised(context.Background())
+	if wrong == nil {
+		return explained
+	}
+	if !strings.Contains(err.Error(), wrong.Cause.Error()) {
+		what += ": " + err.Error()
+	}
+	return advised{explained, fmt.Sprintf("%s: %v%s", what, wrong, tlsHint(wrong.Cause))}
+}
+
+// misadvertised returns the first advertised address that fails, or nil. Options.Dial uses no such address.
+func (c *Client) misadvertised(ctx context.Context) *client.AdvertisedError {
+	if c.o.Dial != nil {
+		return nil
+	}
+	wrong, _ := errors.AsType[*client.AdvertisedError](client.CheckAdvertised(ctx, c.o.Brokers, c.opts...))
+	return wrong
+}
+
+// advise explains err by its kind alone.
+func (c *Client) advise(what string, err error) error {
 	brokers := strings.Join(c.o.Brokers, ",")
 	if c.o.Dial != nil {
 		brokers = c.o.Via
@@ -108,7 +134,7 @@ func (c *Client) explain(what string, err error) error {
 	case errors.As(err, &network) && len(c.kgo.DiscoveredBrokers()) > 0:
 		return fmt.Errorf("%s: %w", what,
 			advised{errors.Join(ErrUnreachable, err),
-				fmt.Sprintf("a required broker is unreachable (%v); `streambus cluster` shows which brokers are down; if it is up, check its advertised.listeners", err)})
+				fmt.Sprintf("a required broker is unreachable (%v); `streambus cluster` shows which brokers are down", err)})
 	case errors.Is(err, syscall.ECONNREFUSED), errors.As(err, &network):
 		return fmt.Errorf("%s: %w at %s (%w): is the broker running, and is this its address? Set the address with --bootstrap-server HOST:PORT",
 			what, ErrUnreachable, brokers, err)

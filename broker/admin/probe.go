@@ -118,7 +118,7 @@ type probeResult struct {
 // probeBrokers asks each live broker for its metadata, and fills in its disk usage and cordon in nodes. Only a leader
 // itself knows that it cannot open its replica; in older releases the other brokers still report it as leader.
 // probeBrokers therefore updates such partitions in all to have no leader and an offline replica.
-func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.MetadataResponseTopic) (h probeResult, err error) {
+func probeBrokers(ctx context.Context, c *Client, cluster string, nodes []Node, all []kmsg.MetadataResponseTopic) (h probeResult, err error) {
 	live := slices.DeleteFunc(slices.Clone(nodes), func(b Node) bool { return b.State != "here" })
 	if len(live) == 0 {
 		return h, nil
@@ -154,7 +154,7 @@ func probeBrokers(ctx context.Context, c *Client, nodes []Node, all []kmsg.Metad
 	for i, b := range live {
 		h.problems[b.ID] = problems[i]
 		m, ok := reported[i].(*kmsg.MetadataResponse)
-		if !ok {
+		if !ok || deref(m.ClusterID, cluster) != cluster { // A wrong advertised address may lead to another cluster.
 			h.silent = append(h.silent, b)
 			continue
 		}

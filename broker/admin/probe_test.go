@@ -136,7 +136,7 @@ func TestProbeOfABrokerThatHangsMidway(t *testing.T) {
 	}
 	defer cluster.Close()
 	c := connect(t, Options{Brokers: cluster.ListenAddrs()})
-	nodes, _, err := c.nodes(t.Context())
+	nodes, id, err := c.nodes(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func TestProbeOfABrokerThatHangsMidway(t *testing.T) {
 		expire()
 		return nil, nil, true
 	})
-	if found, err := probeBrokers(ctx, c, nodes, nil); err != nil || !found.isSilent(nodes[0].ID) {
+	if found, err := probeBrokers(ctx, c, id, nodes, nil); err != nil || !found.isSilent(nodes[0].ID) {
 		t.Errorf("the probe found %+v, %v", found, err)
 	}
 }

@@ -12,5 +12,6 @@
 //	oauth.go            tokens from an identity provider
 //	msk.go              AWS credentials for Amazon MSK
 //	visibility.go       whether ACLs hide topics from the user
-//	errors.go           whether a cluster lacks a request
+//	advertised.go       whether the addresses that a cluster advertises lead to it
+//	errors.go           whether a cluster lacks a request, or a connection has failed
 package client

@@ -39,7 +39,8 @@ Flags:
                           disk.iops. Measure an idle volume; if it has burst credits, use its baseline instead
   --need-space SIZE       required free space, such as 20GiB (default 1GiB)
   --need-write RATE       required flushed write throughput, such as 200MB/s (default: any)
-  --brokers HOST:PORT,..  time 20 ApiVersions round trips to each broker; alias: --bootstrap-server
+  --brokers HOST:PORT,..  time 20 ApiVersions round trips to each broker, and try the addresses that they advertise,
+                          unless that needs SASL; alias: --bootstrap-server
   --bandwidth             also measure a lower bound on the bandwidth to each broker, by exchanging 16 MiB of
                           Metadata requests for invalid topic names; no topics are created
   --tls                   connect with TLS; no authentication is needed
@@ -88,7 +89,7 @@ func (o output) print(w io.Writer, results []checks.Result) error {
 	return err
 }
 
-func parse(args []string, notes io.Writer) (o checks.Options, out output, err error) {
+func parse(args []string, notes io.Writer) (o checks.Options, s client.Security, out output, err error) {
 	f := flag.NewFlagSet("preflight", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	size := func(p *int64) func(string) error {
@@ -124,16 +125,15 @@ func parse(args []string, notes io.Writer) (o checks.Options, out output, err er
 	f.BoolVar(&out.json, "json", false, "")
 	f.BoolVar(&out.all, "all", false, "")
 	if err := f.Parse(args); err != nil {
-		return o, out, err
+		return o, s, out, err
 	}
 	o.Checklist, o.Limits = true, true
 	switch {
 	case f.NArg() > 0:
-		return o, out, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
+		return o, s, out, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
 	case o.Window < 10*time.Millisecond || o.Window > time.Hour:
-		return o, out, fmt.Errorf("--window %v: want 10ms to 1h", o.Window)
+		return o, s, out, fmt.Errorf("--window %v: want 10ms to 1h", o.Window)
 	}
-	var s client.Security
 	if *secure || *ca != "" {
 		s.TLS, err = client.TLSFiles{CA: *ca, Flag: "--tls"}.Load()
 	}
@@ -144,7 +144,20 @@ func parse(args []string, notes io.Writer) (o checks.Options, out output, err er
 	if err == nil && o.Bandwidth && len(o.Brokers) == 0 {
 		err = errors.New("--bandwidth needs --brokers")
 	}
-	return o, out, err
+	return o, s, out, err
+}
+
+// advertised checks the addresses to which the brokers send their clients. It has no result if no broker gives its metadata,
+// as on a SASL listener.
+func advertised(ctx context.Context, brokers []string, s client.Security) []checks.Result {
+	r := checks.Result{Condition: "advertised addresses", Required: "all answer", Current: "all answer", Severity: checks.Stop, Passed: true}
+	err := client.CheckAdvertised(ctx, brokers, s.Opts()...)
+	if wrong, ok := errors.AsType[*client.AdvertisedError](err); ok {
+		r.Passed, r.Current, r.Do = false, wrong.Advertised+" fails", wrong.Error()
+	} else if err != nil {
+		return nil
+	}
+	return []checks.Result{r}
 }
 
 // readProperties completes the brokers and TLS from a file. The checks do not authenticate.
@@ -164,7 +177,7 @@ func readProperties(path string, brokers []string, s *client.Security, notes io.
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	o, out, err := parse(args, stderr)
+	o, security, out, err := parse(args, stderr)
 	if errors.Is(err, flag.ErrHelp) {
 		if _, err := io.WriteString(stdout, columns.Help(help, columns.Of(stdout))); err != nil {
 			return exitFailure
@@ -175,7 +188,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(columns.Fit(stderr), "preflight: %v\nTry `preflight --help`.\n", err)
 		return exitUsage
 	}
-	results := checks.Run(ctx, o)
+	results := append(checks.Run(ctx, o), advertised(ctx, o.Brokers, security)...)
 	if ctx.Err() != nil {
 		fmt.Fprintln(stderr, "preflight: interrupted; temporary files were removed")
 		return exitFailure

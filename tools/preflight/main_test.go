@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/tools/standins"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -173,5 +174,22 @@ func TestUsage(t *testing.T) {
 	}
 	if code, out, _ := preflight("--help"); code != exitOK || !strings.Contains(out, "--need-write") {
 		t.Errorf("--help: exit code %d\n%s", code, out)
+	}
+}
+
+func TestWrongAdvertisedAddressIsFatal(t *testing.T) {
+	testenv.RealTime(t)
+	advertised := standins.HTTP(t)
+	bootstrap, listen := standins.Misadvertised(t, advertised)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(listen), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	code, out, _ := preflight("--json", "--window", "10ms", "--dir", "", "--brokers", bootstrap, "--metrics", "http://"+advertised)
+	for _, want := range []string{"address " + bootstrap + " answers", "advertises " + advertised, "advertised.listeners"} {
+		if code != exitFailure || !strings.Contains(out, want) {
+			t.Errorf("exit code %d, want %q in %s", code, want, out)
+		}
 	}
 }

@@ -4,6 +4,7 @@ package standins
 import (
 	"io"
 	"net"
+	"net/netip"
 	"testing"
 )
 
@@ -33,3 +34,23 @@ func HTTP(t *testing.T) string {
 	}()
 	return l.Addr().String()
 }
+
+// Misadvertised opens a listener that claims to have another address, which a broker on it then advertises. It returns the
+// real address, and a function for kfake.ListenFn.
+func Misadvertised(t *testing.T, advertised string) (bootstrap string, listen func(network, address string) (net.Listener, error)) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	claimed := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(advertised))
+	return l.Addr().String(), func(string, string) (net.Listener, error) { return misadvertised{l, claimed}, nil }
+}
+
+type misadvertised struct {
+	net.Listener
+	claimed net.Addr
+}
+
+func (m misadvertised) Addr() net.Addr { return m.claimed }

@@ -107,6 +107,7 @@ func (f *captureFlags) run(ctx context.Context, args []string, stdout, stderr io
 		printCapture(stdout, path, index)
 		return nil
 	}
+	err = opts.Client.Diagnose(ctx, err)
 	failure := &exit{code: plan.ExitInternal, msg: err.Error()}
 	switch {
 	case ctx.Err() != nil:

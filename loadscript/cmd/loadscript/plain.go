@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -94,6 +96,9 @@ func (f *scriptFlags) sampleTopic(ctx context.Context, topic string, notes io.Wr
 		return s, err
 	}
 	s, err = setup.SampleTopic(ctx, config, cmp.Or(f.clusterLimit, drive.DefaultPrepare), topic)
+	if wrong, ok := errors.AsType[*client.AdvertisedError](config.Diagnose(ctx, err)); ok {
+		err = fmt.Errorf("%w: %w", kclient.ErrUnreachable, wrong)
+	}
 	switch {
 	case err == nil || errors.Is(err, setup.ErrNotSampled):
 		return s, err

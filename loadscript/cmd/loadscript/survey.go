@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -18,12 +19,13 @@ const surveyTimeout = 5 * time.Second
 
 // survey prints which of the plan's topics and groups are already in use on the cluster.
 func survey(ctx context.Context, w io.Writer, l *loaded, security client.Security) error {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	limited, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	notes, err := drive.Survey(ctx, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyTimeout})
+	notes, err := drive.Survey(limited, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyTimeout})
 	at := strings.Join(l.brokers, ",")
 	switch {
 	case err != nil:
+		err = kclient.Config{Brokers: l.brokers, Security: security}.Diagnose(ctx, err)
 		notes = []string{fmt.Sprintf("could not check which topics and groups are in use: %v", err)}
 	case len(notes) == 0:
 		notes = []string{"none of the plan's topics and groups is in use"}

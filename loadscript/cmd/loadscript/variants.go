@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -247,6 +248,7 @@ func identify(ctx context.Context, p *plan.Plan, opts runOptions) (any, error) {
 		if ctx.Err() != nil {
 			return nil, &exit{code: plan.ExitSignal, msg: context.Cause(ctx).Error()}
 		} else if err != nil {
+			err = kclient.Config{Brokers: opts.Brokers, Security: s}.Diagnose(ctx, err)
 			return nil, &exit{code: plan.ExitUnreachable, msg: err.Error()}
 		}
 		return append(identity, id), nil

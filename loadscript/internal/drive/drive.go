@@ -35,6 +35,9 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	res.Cluster.Brokers = opts.Brokers
 	code := plan.ExitPass
 	err := runAll(ctx, p, opts, res)
+	if !opts.Dedicated {
+		err = opts.client().Diagnose(ctx, err)
+	}
 	if err != nil {
 		code = exitCode(err)
 		reasons := []string{err.Error()}

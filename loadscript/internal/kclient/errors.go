@@ -73,6 +73,18 @@ func (c Config) Explain(limit time.Duration, err error) error {
 	return fmt.Errorf("%w at %s: %s (%w)", ErrUnreachable, at, hint, err)
 }
 
+// Diagnose adds the cause to a failure to reach the cluster, if the cluster advertises an address that fails.
+func (c Config) Diagnose(ctx context.Context, err error) error {
+	unreachable := errors.Is(err, ErrUnreachable) || client.ConnectionFailed(err)
+	if !unreachable || IsDenied(err) || errors.As(err, new(*client.AdvertisedError)) {
+		return err
+	}
+	if wrong, ok := errors.AsType[*client.AdvertisedError](client.CheckAdvertised(ctx, c.Brokers, c.Opts("admin")...)); ok {
+		return fmt.Errorf("%w; %w", err, wrong)
+	}
+	return err
+}
+
 // ErrUnreadable means that ACLs do not allow the run to read a topic that it must verify.
 var ErrUnreadable = errors.New("the records could not be verified")
 
