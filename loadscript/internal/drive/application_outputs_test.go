@@ -174,6 +174,7 @@ func TestOutputsAreJudged(t *testing.T) {
 			o.split()
 		}
 	}
+	foreign := func(o purchase) { o.send("dead", `{"id": "other"}`) }
 	refuse := func(context.Context, string, InputFiles) error { return errors.New("exit status 3") }
 	for name, c := range map[string]struct {
 		outputTest
@@ -205,7 +206,7 @@ func TestOutputsAreJudged(t *testing.T) {
 
 		"dead letters":        {outputTest{handle: purchase.route, checks: routes}, pass, ""},
 		"no dead letters":     {outputTest{handle: purchase.bill, checks: routes}, fail, "got no reply within 2s in dead"},
-		"either topic":        {outputTest{handle: purchase.route, checks: either}, pass, ""},
+		"either topic":        {outputTest{handle: purchase.route, checks: either}, pass, "replies came in dead instead of out"},
 		"both topics":         {outputTest{handle: billExcept(9, purchase.bill, purchase.reject), checks: either}, fail, "is a duplicate"},
 		"neither topic":       {outputTest{handle: billExcept(9), checks: either}, fail, "in out or dead"},
 		"a wrong alternative": {outputTest{handle: purchase.double, checks: `bills(["dead", "out"])`}, fail, "expected field:total"},
@@ -213,11 +214,22 @@ func TestOutputsAreJudged(t *testing.T) {
 		"an empty topic":      {outputTest{handle: purchase.bill, checks: `bills(), out("dead", count = 0)`}, pass, ""},
 		"a forbidden topic":   {outputTest{handle: billExcept(9, purchase.bill, purchase.reject), checks: `bills(), out("dead", count = 0)`}, fail, "count is 0"},
 		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "field:typo < 4")`}, pass, "no request expected a reply in dead"},
-		"outputs without IDs": {outputTest{handle: purchase.bill, checks: `out(count = 0)`}, pass, "had no field id"},
+		"outputs without IDs": {outputTest{handle: purchase.bill, checks: `out(count = 0)`}, fail, "exclude their records with reply_when"},
+		"dead letters with IDs of their own": {outputTest{handle: billExcept(9, purchase.bill, foreign), checks: `bills(), out("dead", count = 0)`},
+			fail, "the record in dead at partition 0, offset 0"},
+		"a late dead letter, and no keys": {outputTest{handle: billExcept(41, purchase.bill, stall, foreign), checks: `bills(), replies("dead", count = 0)`},
+			fail, "the record in dead"},
+		"a tolerated dead letter": {outputTest{handle: billExcept(9, purchase.bill, foreign),
+			checks: `bills(), out("dead", count = 0), thresholds = ["reply.wrong <= 1"]`}, pass, ""},
+		"another client's dead letter": {outputTest{handle: billExcept(9, purchase.bill, foreign),
+			checks: `bills(), out("dead", count = 0, reply_when = "field:id != 'other'")`}, pass, ""},
 
-		"few dead letters":        {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 3%"]`}, pass, ""},
-		"too many dead letters":   {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 2%"]`}, fail, "2.5%"},
-		"mostly alternatives":     {outputTest{handle: billExcept(9, purchase.reject), checks: `bills(["dead", "out"])`}, pass, "most replies came in an alternative to dead"},
+		"few dead letters":      {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 3%"]`}, pass, ""},
+		"too many dead letters": {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 2%"]`}, fail, "2.5%"},
+		"mostly alternatives":   {outputTest{handle: billExcept(9, purchase.reject), checks: `bills(["dead", "out"])`}, pass, "40 of 41 replies came in out instead of dead"},
+		"one dead letter":       {outputTest{handle: billExcept(9, purchase.reject), checks: either}, pass, "1 of 41 replies came in dead"},
+		"a limit in another stage": {outputTest{handle: billExcept(9, purchase.reject), checks: either, load: `stages = [hold("1s", 20), ` +
+			`hold("1s", 20, name = "b")], thresholds = [threshold("reply.diverted_rate < 1%", during = "b")]`}, pass, "1 of 41 replies came in dead"},
 		"two topics lack replies": {outputTest{handle: purchase.ignore, checks: `bills(), out("dead")`}, fail, "within 2s in dead"},
 
 		"no check":       {outputTest{handle: purchase.ignore, checks: `watch("shop")`}, pass, "output was not checked"},
@@ -226,6 +238,30 @@ func TestOutputsAreJudged(t *testing.T) {
 			plan.ExitInvalid, "no input was acknowledged"},
 	} {
 		t.Run(name, func(t *testing.T) { expectVerdict(t, c.test(t, 1), c.code, c.says) })
+	}
+}
+
+func TestASearchReportsTheRateWithoutDivertedReplies(t *testing.T) {
+	t.Parallel()
+	// The application bills ten orders a second, rejects the rest at once, and can read 25.
+	var last time.Time
+	shed := func(o purchase) {
+		if time.Since(last) < 90*time.Millisecond {
+			o.reject()
+		} else {
+			last = time.Now()
+			o.bill()
+		}
+		o.pause(40 * time.Millisecond)
+	}
+	res := outputTest{handle: shed, checks: `bills(["out", "dead"])`,
+		load: `executor = find_max_rate("reply.latency.p50 < 200ms", start = "5/s", hold = "2s", tolerance = "50%")`}.test(t, 1)
+	expectVerdict(t, res, plan.ExitPass, "came in dead instead of out")
+	var summary strings.Builder
+	err := report.WriteVerdict(&summary, res, nil, false)
+	s := &res.Scenarios[0]
+	if err != nil || s.MaxRate != 20 || len(s.ApplicationWarnings()) != 1 || !strings.Contains(summary.String(), "without diverted replies: 10") {
+		t.Errorf("%v:\n%s", err, &summary)
 	}
 }
 

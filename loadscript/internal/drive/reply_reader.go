@@ -41,6 +41,7 @@ func newReplyReader(ctx context.Context, run *execution, flow *plan.Replies) (_ 
 		run: run, plan: flow, rules: reply.NewRules(flow), positions: map[string][]atomic.Int64{},
 		matcher: reply.NewMatcher(flow.Name(), run.metrics.SlotCount(), flow.Timeout, reply.MaxTracked),
 	}
+	r.matcher.ExpectsNone = flow.ExpectsNone()
 	from := map[string]map[int32]kgo.Offset{}
 	for _, topic := range flow.Topics() {
 		ends, err := r.endOffsets(ctx, topic)

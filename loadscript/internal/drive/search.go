@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/measure"
@@ -102,8 +103,9 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		}
 	}
 	result.Probes = b.Trials
-	if result.MaxRate, result.MaxRateCaveat = b.Result(); result.MaxRate > 0 {
-		kept = passed[result.MaxRate]
+	result.MaxRate, result.MaxRateCaveat = b.Result()
+	if result.MaxRate > 0 {
+		kept, result.MaxRateUndiverted = passed[result.MaxRate], b.Undiverted()
 		x.outcome.Notes = append(x.outcome.Notes,
 			fmt.Sprintf("highest passing rate: %s, after %d trials; latencies, counts and the series are from its last passing trial, "+
 				"and the ledger covers all trials", plan.FormatRate(result.MaxRate), len(b.Trials)))
@@ -196,6 +198,10 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	failures, defective := evaluator.ReplyFailures(&r)
 	for _, text := range failures {
 		fail(text)
+	}
+	probe.Diverted = reply.Sum(x.outcome.Replies.Slots).Diverted
+	if probe.Diverted > 0 {
+		details = append(details, humanize.Count(probe.Diverted)+" diverted")
 	}
 	if limit := evaluator.GeneratorLimit(&r); limit != "" && !probe.Pass {
 		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)

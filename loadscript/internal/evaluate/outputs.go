@@ -3,7 +3,9 @@ package evaluate
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/reply"
@@ -46,7 +48,7 @@ func (ev *Evaluator) verifyHook(r *report.Scenario) {
 }
 
 // uncheckedOutputs states what the run cannot say about the output of the application under test.
-func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
+func (ev *Evaluator) uncheckedOutputs(r *report.Scenario) (list []report.Warning) {
 	warn := func(check, format string, a ...any) {
 		list = append(list, report.Warning{Kind: report.NotChecked, Check: check, Text: fmt.Sprintf(format, a...)})
 	}
@@ -54,7 +56,6 @@ func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
 		warn(report.CheckOutput, "the application's output was not checked: add replies(…) for a topic, "+
 			"or --hook verify=COMMAND for a database or an aggregate")
 	}
-	limitsDiverted := slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool { return t.Metric == "reply.diverted_rate" })
 	for i, got := range ev.outcome.Replies.Flows {
 		flow := ev.plan.AllReplies()[i]
 		in, all := " in "+flow.Name(), reply.Sum(got.Slots)
@@ -71,9 +72,10 @@ func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
 				`name the part that tells them apart, as in distinct = "field:line"`, in)
 		}
 		if all.Answered > 0 && got.ByTopic[flow.Topic] == 0 {
-			warn("replies in "+flow.Topic, "no reply came in %s: the application sent them all to its alternatives", flow.Topic)
-		} else if 2*all.Diverted > all.Received && !limitsDiverted {
-			warn("replies in "+flow.Topic, `most replies came in an alternative to %s: set a limit, such as "reply.diverted_rate < 5%%"`, flow.Topic)
+			warn(report.CheckRepliesIn+flow.Topic, "no reply came in %s: the application sent them all to its alternatives", flow.Topic)
+		} else if n := ev.unlimitedDiverted(&got); n > 0 {
+			warn(report.CheckRepliesIn+flow.Topic, "%s of %s replies came in %s instead of %s: %s", humanize.Count(n),
+				humanize.Count(all.Received), strings.Join(flow.Topics()[1:], " or "), flow.Topic, limitDiverted)
 		}
 		if neverExpected(flow, &got) && ev.expectedReplies() {
 			warn("replies expected"+in, "no request expected a reply%s: check when and count, or send more requests", in)
@@ -83,5 +85,34 @@ func (ev *Evaluator) uncheckedOutputs() (list []report.Warning) {
 				Text: fmt.Sprintf("%s of the warm-up never got all replies%s", text.Plural(int(n), "request"), in)})
 		}
 	}
+	// A search keeps the counts of one trial, so the warnings above miss the replies that only other trials diverted.
+	kept := reply.Sum(ev.outcome.Replies.Slots).Diverted
+	if i := slices.IndexFunc(r.Probes, func(p report.Probe) bool { return p.Diverted > 0 }); i >= 0 && kept == 0 && !ev.limitsDiverted("") {
+		warn(report.CheckRepliesIn+"other trials", "the trial at %s had diverted replies: %s", report.FormatRate(r.Probes[i].Rate), limitDiverted)
+	}
 	return list
+}
+
+const limitDiverted = `set a limit, such as "reply.diverted_rate < 1%"`
+
+// limitsDiverted reports whether a threshold limits the diverted replies of a stage, or of the whole run if stage is empty.
+func (ev *Evaluator) limitsDiverted(stage string) bool {
+	return slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool {
+		return t.Metric == "reply.diverted_rate" && (t.During == "" || t.During == stage)
+	})
+}
+
+// unlimitedDiverted counts a flow's diverted replies that no threshold covers. They may be ordinary routing, so they
+// cannot fail the run.
+func (ev *Evaluator) unlimitedDiverted(got *reply.Result) (n int64) {
+	for slot, c := range got.Slots {
+		stage := ""
+		if slot > 0 && slot <= len(ev.plan.Stages) {
+			stage = ev.plan.Stages[slot-1].Name
+		}
+		if !ev.limitsDiverted(stage) {
+			n += c.Diverted
+		}
+	}
+	return n
 }

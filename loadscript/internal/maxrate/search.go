@@ -72,6 +72,28 @@ func (s *Search) Result() (rate float64, caveat string) {
 	return b.Low, caveat
 }
 
+// Undiverted returns the highest passing rate at which no trial had a diverted reply, or 0 if there is none. It returns
+// nil if no trial had one. An application that sheds its excess load to a dead-letter topic passes at any rate.
+func (s *Search) Undiverted() *float64 {
+	diverted := map[float64]bool{}
+	for _, p := range s.Trials {
+		if p.Diverted > 0 && !p.Discarded {
+			diverted[p.Rate] = true
+		}
+	}
+	if len(diverted) == 0 {
+		return nil
+	}
+	result, _ := s.Result()
+	var highest float64
+	for _, p := range s.Trials {
+		if p.Pass && !p.Discarded && !diverted[p.Rate] && p.Rate <= result {
+			highest = max(highest, p.Rate)
+		}
+	}
+	return &highest
+}
+
 // replay bisects with the trials so far, up to the first rate that needs another one.
 func (s *Search) replay() (b Bisection, next float64, ok bool) {
 	b = Bisection{Start: s.Start, Tolerance: s.Tolerance}

@@ -86,7 +86,7 @@ func (r *Replies) FansOut() bool {
 	return r.Count != nil && (r.Count.Fixed > 1 || r.Count.Part.Kind != "")
 }
 
-// ExpectsNone reports whether every reply is wrong.
+// ExpectsNone reports whether every record that meets ReplyWhen is wrong, whatever its ID.
 func (r *Replies) ExpectsNone() bool { return r.Count != nil && *r.Count == ReplyCount{} }
 
 // MaxReplyTimeout is the highest latency that the histograms resolve.
@@ -197,7 +197,8 @@ func (c *flowChecker) replyFlow(s *Scenario, r *Replies) {
 	var produced []string
 	for i := range s.Produce {
 		p := &s.Produce[i]
-		if produced = append(produced, p.Topic.Name); p.Topic.Name == r.To {
+		produced = append(produced, p.Topic.Name)
+		if p.Topic.Name == r.To && !r.ExpectsNone() {
 			c.requestID(r, p)
 		}
 	}

@@ -6,8 +6,8 @@
 // Each request expects a number of replies, which may be 0. It is answered if all of them arrive within the timeout
 // after its intended send time, and missing otherwise. The timeout decides nothing else. Whenever a reply arrives, it is
 // repeated if it exceeds the expected ones, and wrong if it fails its check, or if its request expects none or was
-// aborted. Memory has a fixed limit, whatever the length of the run (history.go), and the replies that this limit may
-// have kept from being judged are counted.
+// aborted. If the flow has count = 0, a record is wrong even if it matches no request. Memory has a fixed limit, whatever
+// the length of the run (history.go), and the replies that this limit may have kept from being judged are counted.
 package reply
 
 import (
@@ -36,6 +36,8 @@ type Request struct {
 	Filtered bool
 	// Saved is passed to the check of each reply.
 	Saved []byte
+	// Repeats has an entry for each further time that a Reply.Item may occur after its first.
+	Repeats [][]byte
 }
 
 // Reply is a record that the application wrote.
@@ -73,8 +75,9 @@ type Tracked struct {
 	intended int64
 	// id holds the start of the ID, for examples. It is dropped at the timeout, to keep the history small.
 	id, saved string
-	// items holds the hashes of the replies' items until the request is settled.
-	items           map[uint64]bool
+	// items counts the replies by the hash of their item, until the request is settled. The count of an item that may
+	// repeat starts below 0.
+	items           map[uint64]int32
 	slot, want, got int32
 	// accepted counts the replies that have not been counted as wrong.
 	accepted int32
@@ -86,6 +89,13 @@ type Tracked struct {
 }
 
 func (r *Tracked) due() string { return time.Unix(0, r.intended).UTC().Format("15:04:05.000 MST") }
+
+func (r *Tracked) countItem(item uint64, n int32) {
+	if r.items == nil {
+		r.items = map[uint64]int32{}
+	}
+	r.items[item] += n
+}
 
 // forbidden returns why the request must get no reply, or "".
 func (r *Tracked) forbidden() string {
@@ -102,6 +112,9 @@ func (r *Tracked) forbidden() string {
 
 // Matcher tracks requests and classifies replies. It is safe for concurrent use. Times are Unix nanoseconds.
 type Matcher struct {
+	// ExpectsNone makes every record wrong, so that requests need no ID. Set it before the first call.
+	ExpectsNone bool
+
 	seed    maphash.Seed
 	topics  string
 	timeout int64
@@ -116,6 +129,7 @@ type Matcher struct {
 	evicted   bool // the history has evicted a request
 	started   bool
 	lastReply int64
+	lastSlot  int32 // of the latest request
 	result    Result
 }
 
@@ -133,6 +147,9 @@ func (m *Matcher) newTracked(r Request) *Tracked {
 	t := &Tracked{key: maphash.Bytes(m.seed, r.ID), intended: r.Intended, slot: int32(r.Slot), want: r.Want, filtered: r.Filtered}
 	if r.Want > 0 {
 		t.id, t.saved = string(id), string(r.Saved)
+	}
+	for _, item := range r.Repeats {
+		t.countItem(maphash.Bytes(m.seed, item), -1)
 	}
 	return t
 }
@@ -197,9 +214,14 @@ func (m *Matcher) Request(request Request, now int64) *Tracked {
 	if len(m.active) >= m.limit && m.active[0].phase != pending {
 		m.expireOldest()
 	}
+	m.lastSlot = r.slot
 	earlier := m.requests[r.key]
 	reused := earlier != nil && !earlier.expired && !earlier.probe
 	switch {
+	case m.ExpectsNone:
+		// Whatever its ID, the request is tracked, so that the run reads the topic until its timeout.
+		m.requests[r.key], m.active = r, append(m.active, r)
+		m.result.Filtered++
 	case (r.filtered && len(request.ID) == 0) || (r.want == 0 && reused):
 		// A tombstone or a further event of one entity needs no ID of its own. A reply with that ID counts as repeated.
 		m.result.Filtered++
@@ -289,33 +311,47 @@ func (m *Matcher) Reply(reply Reply, now int64) (slot int, latency time.Duration
 func (m *Matcher) find(reply *Reply) *Tracked {
 	r := m.requests[maphash.Bytes(m.seed, reply.ID)]
 	switch {
+	case r != nil && len(reply.ID) > 0:
+		m.receive(reply, r.slot, !r.probe)
+		return r
+	case m.ExpectsNone:
+		// A dead letter often has a key of its own, and no match could ever confirm where such a flow's ID is.
+		m.receive(reply, m.lastSlot, true)
+		m.result.Slots[m.lastSlot].Wrong++
+		addExample(&m.result.Examples.Wrong, func() string {
+			return fmt.Sprintf("the record in %s at partition %d, offset %d: expected none, because count is 0; "+
+				"if other clients share the topic, exclude their records with reply_when", reply.Topic, reply.Partition, reply.Offset)
+		})
 	case len(reply.ID) == 0:
 		m.result.Anonymous++
-	case r != nil:
-		m.result.Slots[r.slot].Received++
-		if reply.Diverted {
-			m.result.Slots[r.slot].Diverted++
-		}
-		if !r.probe {
-			if m.result.ByTopic == nil {
-				m.result.ByTopic = map[string]int64{}
-			}
-			m.result.ByTopic[reply.Topic]++
-		}
 	case m.started:
 		m.result.Unmatched++
 		if m.evicted {
 			m.result.Unchecked++
 		}
 	}
-	return r
+	return nil
+}
+
+// receive counts a reply in a slot, and in its topic unless it answers a probe.
+func (m *Matcher) receive(reply *Reply, slot int32, ofLoad bool) {
+	m.result.Slots[slot].Received++
+	if reply.Diverted {
+		m.result.Slots[slot].Diverted++
+	}
+	if ofLoad {
+		if m.result.ByTopic == nil {
+			m.result.ByTopic = map[string]int64{}
+		}
+		m.result.ByTopic[reply.Topic]++
+	}
 }
 
 // count counts a reply as expected or repeated, and reports whether it completes its request in time.
 func (m *Matcher) count(r *Tracked, reply *Reply, now int64) (answered bool) {
 	counts, item := &m.result.Slots[r.slot], maphash.Bytes(m.seed, reply.Item)
 	distinct := reply.Item != nil && !r.shared
-	if r.got == r.want || (distinct && r.items[item]) {
+	if r.got == r.want || (distinct && r.items[item] > 0) {
 		if m.started {
 			counts.Repeated++
 			addExample(&m.result.Examples.Repeated, func() string { return reply.String() + " is a duplicate" })
@@ -331,10 +367,7 @@ func (m *Matcher) count(r *Tracked, reply *Reply, now int64) (answered bool) {
 	r.got++
 	if r.got < r.want {
 		if distinct {
-			if r.items == nil {
-				r.items = map[uint64]bool{}
-			}
-			r.items[item] = true
+			r.countItem(item, 1)
 		}
 		return false
 	}

@@ -1,6 +1,7 @@
 package reply
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -21,7 +22,8 @@ type Rules struct {
 	flow            *plan.Replies
 	when, replyWhen Conditions
 	outputs         []plan.Output
-	expect          []Conditions // by output
+	expect          []Conditions   // by output
+	itemLists       []plan.Locator // see itemLists
 }
 
 // NewRules compiles the conditions of a flow.
@@ -30,7 +32,63 @@ func NewRules(flow *plan.Replies) *Rules {
 	for _, o := range r.outputs {
 		r.expect = append(r.expect, Compile(o.Expect))
 	}
+	r.itemLists = itemLists(flow)
 	return r
+}
+
+// itemLists returns the parts of a request that may list the values of the flow's distinct part, the likeliest first:
+// those that expect compares it with, the same field in the items that count names, and those items themselves.
+func itemLists(flow *plan.Replies) (lists []plan.Locator) {
+	if flow.Distinct.Kind == "" || flow.Count == nil {
+		return nil
+	}
+	for _, o := range flow.Outputs() {
+		for _, c := range o.Expect {
+			if c.Part == flow.Distinct && c.Op == "in" && c.Request.Kind != "" {
+				lists = append(lists, c.Request)
+			}
+		}
+	}
+	items := flow.Count.Part
+	if len(lists) > 0 || items.Kind == "" {
+		return lists
+	}
+	if items.Kind == "field" && flow.Distinct.Kind == "field" {
+		lists = append(lists, plan.Locator{Kind: "field", Name: items.Name + "[]." + flow.Distinct.Name})
+	}
+	return append(lists, items)
+}
+
+// repeats returns the values that the request lists more than once, as a cart may have one SKU twice.
+func (r *Rules) repeats(rec Record) (repeats [][]byte) {
+	var values []json.RawMessage
+	for _, list := range r.itemLists {
+		if json.Unmarshal(rec.Part(list), &values) == nil && len(values) > 0 {
+			break
+		}
+	}
+	seen := map[string]bool{}
+	for _, value := range values {
+		var text string
+		if value[0] == '"' && json.Unmarshal(value, &text) == nil {
+			value = []byte(text)
+		}
+		item := compact(value)
+		if seen[string(item)] {
+			repeats = append(repeats, item)
+		}
+		seen[string(item)] = true
+	}
+	return repeats
+}
+
+// compact removes the spacing from a JSON object or array, because the application may encode it again.
+func compact(part []byte) []byte {
+	var out bytes.Buffer
+	if len(part) == 0 || (part[0] != '{' && part[0] != '[') || json.Compact(&out, part) != nil {
+		return part
+	}
+	return out.Bytes()
 }
 
 // Request returns what a record expects. The caller sets the slot and the time.
@@ -40,6 +98,9 @@ func (r *Rules) Request(rec Identified) Request {
 		return request
 	}
 	request.Want = wanted(r.flow.Count, rec)
+	if request.Want > 1 {
+		request.Repeats = r.repeats(rec)
+	}
 	// Saved has a section for each output. All but the last have their length as a prefix.
 	for i, expect := range r.expect {
 		section := expect.Save(rec)
@@ -93,7 +154,7 @@ func (r *Rules) Reply(output int, rec Identified) (_ Reply, ok bool) {
 	o, distinct := &r.outputs[output], r.flow.Distinct
 	var item []byte
 	if distinct.Kind != "" {
-		item = rec.Part(distinct)
+		item = compact(rec.Part(distinct))
 	}
 	check := func(saved []byte) string {
 		if distinct.Kind != "" && item == nil {

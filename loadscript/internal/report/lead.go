@@ -39,6 +39,9 @@ func leadCards(s *Scenario) (list []card) {
 		note := cmp.Or(s.MaxRateCaveat, "highest passing of "+humanize.Count(int64(len(s.Probes)))+" probes")
 		list = append(list, card{"Maximum rate", s.maxRate(), note, ""})
 	}
+	if s.MaxRateUndiverted != nil {
+		list = append(list, card{"Without diverted replies", s.undivertedRate(), "highest of the rates tried", ""})
+	}
 	if s.aboutDistance() {
 		return append(list, stageLatencyCards(s)...)
 	}

@@ -167,6 +167,8 @@ type Scenario struct {
 	MaxRate     float64               `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
 	// find_max_rate: why the cluster may sustain more than MaxRate; empty if the search found the cluster's limit
 	MaxRateCaveat string `json:"max_rate_caveat,omitempty"`
+	// find_max_rate, if a trial had diverted replies: the highest passing rate without any, or 0 if there is none
+	MaxRateUndiverted *float64 `json:"max_rate_undiverted,omitempty"`
 }
 
 // MarshalJSON adds the scenario's tables to its stored fields (R6).
@@ -421,6 +423,7 @@ type Probe struct {
 	// the generator's limit that a failed probe reached; the failure then says nothing about the cluster
 	GeneratorLimit string `json:"generator_limit,omitempty"`
 	Discarded      bool   `json:"discarded,omitempty"` // an incident disturbed it, so it does not count
+	Diverted       int64  `json:"diverted,omitempty"`  // replies in an alternative topic
 }
 
 // Broker is a one-second sample of a broker process. Unknown fields are -1.

@@ -392,6 +392,14 @@ func (s *Scenario) maxRate() string {
 	return FormatRate(s.MaxRate)
 }
 
+// undivertedRate formats MaxRateUndiverted, which must be set.
+func (s *Scenario) undivertedRate() string {
+	if *s.MaxRateUndiverted == 0 {
+		return "none"
+	}
+	return FormatRate(*s.MaxRateUndiverted)
+}
+
 // detail returns Detail, or a general explanation for a weak trend in results that have none.
 func (t *Trend) detail() string {
 	if t.Weak && t.Detail == "" {
@@ -408,6 +416,9 @@ func (t *textWriter) probes(s *Scenario) {
 			line += " (" + s.MaxRateCaveat + ")"
 		}
 		t.wrap("  ", t.paint.bold(line))
+	}
+	if s.MaxRateUndiverted != nil {
+		t.wrap("  ", t.paint.bold("highest rate without diverted replies: "+s.undivertedRate())+" (of the rates tried)")
 	}
 	list := columns.Table{Indent: "  ", Right: []int{1}}
 	for _, p := range s.Probes {

@@ -40,9 +40,11 @@ var repliesTable = &Builtin{
 		{Name: "reply_when", Type: optional(typeConditions), Default: starlark.None,
 			Doc: "conditions under which a record of the topic is a reply; other records are ignored", Example: `["header:type == 'invoice'"]`},
 		{Name: "count", Type: typeReplyCount, Default: starlark.MakeInt(1), Example: `"field:items"`,
-			Doc: `replies to each request: a number, which may be 0, or the "field:PATH" or "header:NAME" of the request that holds a number or a list`},
+			Doc: `replies to each request: a number, or the "field:PATH" or "header:NAME" of the request that holds a number or a list; ` +
+				"with 0, every new record that meets reply_when is wrong"},
 		{Name: "distinct", Type: optional(typeString), Default: starlark.None, Example: `"field:line"`,
-			Doc: `with count, the part in which the replies to one request differ, so that a duplicate cannot replace a missing one; as in match, or "value"`},
+			Doc: `with count, the part in which the replies to one request differ, so that a duplicate cannot replace a missing one; ` +
+				`as in match, or "value"; a value may repeat as often as in the request's list`},
 	},
 }
 
