@@ -19,7 +19,7 @@ producers = param("producers", 1, help = "number of producers")
 acks = param("acks", "all", help = "acknowledgements required: all, 1 or 0; with all, the producers are idempotent")
 compression = param("compression", "none", help = "none, gzip, snappy, lz4 or zstd")
 linger = param("linger", "0s", help = "how long a producer waits to fill a batch")
-batch = param("batch", "1MiB", help = "maximum batch size; auto: batch.size of --command-config, raised to fit the largest record")
+batch = param("batch", "auto", help = "maximum batch size; auto: 1MiB or batch.size of --command-config, raised to fit the largest record")
 group = param("group", "", help = "also consume the topic with this group")
 consumers = param("consumers", 1 if group else 0, help = "members of that group; without --group, it is named loadscript-load")
 

@@ -42,7 +42,6 @@ func plainSettings(d plan.Defaults) (list []script.Setting) {
 	add(d.Acks != "", "acks", d.Acks)
 	add(d.Compression != "", "compression", d.Compression)
 	add(d.Linger > 0, "linger", fmt.Sprintf("%dms", d.Linger.Milliseconds()))
-	add(d.BatchBytes > 0, "batch", "auto")
 	return list
 }
 

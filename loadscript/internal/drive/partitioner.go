@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"strconv"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -94,8 +94,17 @@ const javaRatioFactor = 1.05
 func (s *scenario) batchLimit(flow *plan.Produce) (int, error) {
 	topic := s.topics[flow.Topic.Name]
 	// The broker must accept the batch even if it does not compress at all.
-	accepted, _ := strconv.Atoi(topic.settings["max.message.bytes"])
-	most := min(cmp.Or(accepted, 1<<20), 1<<20)
+	accepted := cmp.Or(topic.settings.MessageLimit(), plan.DefaultMessageBytes)
+	if capsBatch(flow, topic.settings.MessageLimit()) {
+		note := fmt.Sprintf("batches are limited to %d bytes instead of %d, because that is the max.message.bytes of topic %s",
+			accepted, flow.BatchBytes, flow.Topic.Name)
+		if !slices.Contains(s.outcome.Notes, note) {
+			s.opts.Note("note: %s", note)
+			s.outcome.Notes = append(s.outcome.Notes, note)
+		}
+		return accepted, nil
+	}
+	most := min(accepted, 1<<20)
 	compressor, err := newCompressor(flow)
 	if err != nil || compressor == nil || !flow.JavaBatch || flow.Streams() || flow.BatchBytes >= most {
 		return flow.BatchBytes, err
@@ -124,4 +133,13 @@ func (s *scenario) batchLimit(flow *plan.Produce) (int, error) {
 	}
 	ratio *= javaRatioFactor
 	return min(max(int(float64(flow.BatchBytes)/ratio), flow.BatchBytes), most), nil
+}
+
+// capsBatch reports whether the flow's batches must be limited to its topic's max.message.bytes, which is 0 if it is
+// unknown. The Java client splits a batch that the broker refuses, but franz-go fails its records. A script's own batch
+// is limited only if the broker would certainly refuse it, because a compressed one may fit.
+func capsBatch(flow *plan.Produce, limit int) bool {
+	accepted := cmp.Or(limit, plan.DefaultMessageBytes)
+	tooLarge := flow.BatchBytes > accepted && flow.SmallestBatch() <= accepted
+	return tooLarge && (flow.JavaBatch || (limit > 0 && flow.Compression == "none"))
 }

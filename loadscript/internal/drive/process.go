@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/stamps"
 )
 
@@ -69,7 +71,8 @@ func (m *member) openProcessor() error {
 // open opens a new session.
 func (x *processor) open() error {
 	m, f := x.member, x.member.flow
-	session, err := kgo.NewGroupTransactSession(append(m.clientOpts(),
+	batch := min(cmp.Or(f.process.out.settings.MessageLimit(), plan.DefaultMessageBytes), plan.MaxValueBytes)
+	session, err := kgo.NewGroupTransactSession(append(m.clientOpts(), kgo.ProducerBatchMaxBytes(int32(max(batch, plan.BatchOverhead))),
 		kgo.TransactionalID(fmt.Sprintf("loadscript-%016x-%s-%d", f.run.runID, f.plan.Group, m.number)),
 		kgo.TransactionTimeout(processTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.WithHooks(x))...)
 	if err != nil {

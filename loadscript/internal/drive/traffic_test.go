@@ -85,6 +85,38 @@ func TestBatchSizeCountsCompressedBytes(t *testing.T) {
 	}
 }
 
+func TestLargeRecordsAndBatchesFitTheirTopic(t *testing.T) {
+	t.Parallel()
+	const small = `value = gen.bytes(100000), linger = "1s"`
+	for _, c := range []struct {
+		flows     string
+		batchSize int
+		capped    bool
+	}{
+		{`produce("t", value = gen.bytes("1MiB"), rate = 2)`, 0, false},
+		{`produce("t", value = gen.bytes("1MiB"), rate = 2)`, 16384, false},
+		{`produce("t", value = gen.bytes("1MiB"), rate = 3, batch = "4MiB", linger = "1s")`, 0, false},
+		{`produce("t", ` + small + `, rate = 25, partition = 0)`, 2_000_000, true},
+		{`produce("t", ` + small + `, rate = 25, partition = 0, compression = "lz4")`, 2_000_000, true},
+		{`produce("t", ` + small + `, rate = 25, partition = 0, batch = "4MiB")`, 0, true},
+	} {
+		p := scripted(t, c.flows+`, duration = "1s"`, plan.Defaults{BatchBytes: c.batchSize})
+		s, _ := traffic(t, p)
+		if capped := strings.Contains(fmt.Sprint(s.Notes), "limited to 1048588 bytes"); capped != c.capped {
+			t.Errorf("%+v: notes %q", c, s.Notes)
+		}
+	}
+}
+
+func TestMessageLimitsFollowTheRecords(t *testing.T) {
+	t.Parallel()
+	p := scripted(t, `produce("a", value = gen.bytes("2MiB")), produce("small"), process("a", to = "b", group = "g"), rate = 1, duration = "1s"`,
+		plan.Defaults{})
+	if got := p.MessageLimits(); len(got) != 2 || got["a"] != 2<<20+plan.BatchOverhead || got["b"] <= got["a"] {
+		t.Errorf("limits %v", got)
+	}
+}
+
 func TestRandomLettersAreCompressed(t *testing.T) {
 	letters, err := gen.NewValues(plan.Value{Kind: plan.ValueBytes, Size: 1000, Letters: true}, 1, 0, 1)
 	if err != nil {

@@ -33,7 +33,7 @@ func (c *flowChecker) value(p *Produce) {
 	if largest = p.SmallestBatch() - BatchOverhead; len(*c.problems) == before && largest+BatchOverhead > p.BatchBytes {
 		c.add(p.Pos, "value", fmt.Sprintf("a value of %s does not fit into a batch of %s", FormatSize(float64(largest)),
 			FormatSize(float64(p.BatchBytes))),
-			fmt.Sprintf("batch = %q (the topic's max.message.bytes must allow it too)",
+			fmt.Sprintf("batch = %q, or no batch, so that it is sized for the largest record",
 				FormatSize(float64(nextPowerOfTwo(largest+BatchOverhead)))))
 	}
 }

@@ -46,6 +46,39 @@ func (p *Produce) SmallestBatch() int {
 	return size
 }
 
+// DefaultMessageBytes is Kafka's default of max.message.bytes.
+const DefaultMessageBytes = 1<<20 + 12
+
+// MessageLimits returns the max.message.bytes that each topic needs whose largest record exceeds the default. It covers
+// all scenarios, because a later one may use the topic of an earlier one.
+func (p *Plan) MessageLimits() map[string]int {
+	limits := map[string]int{}
+	need := func(topic string, bytes int) {
+		if bytes > DefaultMessageBytes {
+			limits[topic] = max(limits[topic], bytes)
+		}
+	}
+	for i := range p.Scenarios {
+		s := &p.Scenarios[i]
+		for j := range s.Produce {
+			if f := &s.Produce[j]; f.SmallestBatch() > DefaultMessageBytes {
+				need(f.Topic.Name, f.BatchBytes)
+			}
+		}
+		for _, f := range s.Consume {
+			// A copy of a record gains headers.
+			copied := limits[f.Topic.Name] + BatchOverhead
+			if f.Process != nil {
+				need(f.Process.To.Name, max(copied, f.Process.smallestBatch()))
+			}
+			if f.Share != nil && f.Share.DeadLetter != nil {
+				need(f.Share.DeadLetter.Name, copied)
+			}
+		}
+	}
+	return limits
+}
+
 // Defaults of the fetch settings, as in Kafka's Java client, and the limits of the client settings.
 const (
 	DefaultFetchBytes = 50 << 20

@@ -65,7 +65,7 @@ func (c *flowChecker) processes(s *Scenario) {
 		}
 		sources[to.Name], c.produced[to.Name] = true, true
 		if f.Process.Value != nil {
-			c.value(&Produce{Topic: to, Pos: f.Pos, Value: *f.Process.Value, BatchBytes: 1 << 20})
+			c.value(&Produce{Topic: to, Pos: f.Pos, Value: *f.Process.Value, BatchBytes: f.Process.smallestBatch()})
 		}
 		if t := f.Process.Transaction; t != nil && (t.Records < 1 || !(t.Abort >= 0 && t.Abort < 1)) {
 			c.add(t.Pos, "", fmt.Sprintf("invalid transaction settings: %d records, %s aborted; some transactions must commit",
@@ -91,4 +91,12 @@ func (p *Process) describe(c Commit) string {
 		s += fmt.Sprintf(" or %s, %s of them aborted", text.Plural(t.Records, "record"), FormatPercent(t.Abort))
 	}
 	return s
+}
+
+// smallestBatch returns the size of a batch that holds the largest value that the flow generates, or 0 if it copies them.
+func (p *Process) smallestBatch() int {
+	if p.Value == nil {
+		return 0
+	}
+	return (&Produce{Value: *p.Value}).SmallestBatch()
 }

@@ -115,10 +115,15 @@ func (c *call) hash() plan.Hash {
 	return ""
 }
 
+// defaultBatch is the batch size of a flow whose records fit into it.
+const defaultBatch = 1 << 20
+
 // completeProducer links a flow's generators, and applies the defaults of its client.
 func (c *call) completeProducer(p *plan.Produce) {
 	c.link(p)
+	fallBack(c, "batch", &p.BatchBytes, max(p.BatchBytes, defaultBatch))
 	p.Walk(func(v *plan.Value) { *v = clamped(*v, min(p.BatchBytes-plan.BatchOverhead, plan.MaxValueBytes)) })
+	fallBack(c, "batch", &p.BatchBytes, min(max(p.BatchBytes, p.SmallestBatch()), plan.MaxValueBytes))
 	c.producerDefaults(p)
 }
 

@@ -45,20 +45,20 @@ func TestPlainAndRealisticValues(t *testing.T) {
 
 func TestDoubtfulValuesAreRefusedWithAdvice(t *testing.T) {
 	for args, want := range map[string]string{
-		`value = "1KiB"`:                               "can be a size or a constant",
-		`value = 1024`:                                 "can be a size or a constant",
-		`value = lambda i: i`:                          "gen.custom",
-		`key = ["a", "b"]`:                             "gen.pick",
-		`key = 1000`:                                   "a number of keys or one key",
-		`key = gen.int64(gen.uuid())`:                  "not a 64-bit integer",
-		`key = gen.int32(1 << 31)`:                     "not a 32-bit integer",
-		`value = {"id": gen.int64(1)}`:                 "must be a whole key",
-		`key = gen.shared(gen.int64(1))`:               "must be a whole key",
-		`value = gen.email('a"b')`:                     "not a domain name",
-		`value = gen.list(1, min = 3, max = 2)`:        "2 is less than 3",
-		`value = "a" if gen.bool() else "b"`:           "the same for every record",
-		`value = gen.list(gen.uuid(), 0, max = 40000)`: "does not fit into a batch",
-		`value = gen.list(gen.list(1, 99999), 99999)`:  "of them exceed",
+		`value = "1KiB"`:                        "can be a size or a constant",
+		`value = 1024`:                          "can be a size or a constant",
+		`value = lambda i: i`:                   "gen.custom",
+		`key = ["a", "b"]`:                      "gen.pick",
+		`key = 1000`:                            "a number of keys or one key",
+		`key = gen.int64(gen.uuid())`:           "not a 64-bit integer",
+		`key = gen.int32(1 << 31)`:              "not a 32-bit integer",
+		`value = {"id": gen.int64(1)}`:          "must be a whole key",
+		`key = gen.shared(gen.int64(1))`:        "must be a whole key",
+		`value = gen.email('a"b')`:              "not a domain name",
+		`value = gen.list(1, min = 3, max = 2)`: "2 is less than 3",
+		`value = "a" if gen.bool() else "b"`:    "the same for every record",
+		`value = gen.list(gen.uuid(), 0, max = 40000), batch = "1MiB"`: "does not fit into a batch",
+		`value = gen.list(gen.list(1, 99999), 99999)`:                  "of them exceed",
 	} {
 		if _, err := evaluate(t, nil, "", args); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", args, err, want)

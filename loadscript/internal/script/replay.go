@@ -166,7 +166,7 @@ func buildReplay(c *call) (any, error) {
 			p.Key = plan.Key{Kind: "captured"}
 		}
 		*p = p.Clone()
-		fallBack(c, "batch", &p.BatchBytes, max(p.BatchBytes, p.SmallestBatch()))
+		fallBack(c, "batch", &p.BatchBytes, p.SmallestBatch())
 		c.completeProducer(p)
 		// The nth records of two captured topics are unrelated, so they share nothing.
 		p.Walk(func(v *plan.Value) { v.Link = 0 })

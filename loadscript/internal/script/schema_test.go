@@ -160,8 +160,8 @@ func TestSchemaErrors(t *testing.T) {
 		`value = gen.avro("string.avsc", gen.pick([gen.uuid(), gen.text("2KiB")])), batch = "2KiB"`: "does not fit into a batch",
 		`value = gen.json_schema("id.json", gen.json({"ID": 1}))`:                                   "missing property",
 		`value = gen.json_schema("ref.json", gen.json({"id": 1}))`:                                  `refers to "missing.json"`,
-		`key = gen.bytes("1MiB")`: "does not fit into a batch",
-		`key = gen.filler()`:      "a value of its own",
+		`key = gen.bytes("1MiB"), batch = "1MiB"`:                                                   "does not fit into a batch",
+		`key = gen.filler()`: "a value of its own",
 	} {
 		if _, diags := loadProduce(t, args, nil); !strings.Contains(diags, want) {
 			t.Errorf("%s: no %q in\n%s", args, want, diags)

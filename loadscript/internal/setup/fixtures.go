@@ -87,6 +87,7 @@ func newFixtures(client *kgo.Client, admin *kadm.Client, opts Options, brokers i
 
 // Inspect checks the topics that the plan writes to before anything is sent, and warns of foreign records in them.
 func (fx *Fixtures) Inspect(ctx context.Context, p *plan.Plan) error {
+	fx.topics.limits = p.MessageLimits()
 	if err := fx.inspect(ctx, p); err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (fx *Fixtures) Topics(ctx *IdleContext, sc *plan.Scenario) (ready []Topic, 
 			Created: fx.topics.created[t.Name], Settings: settings[t.Name], EndOffsets: ends[t.Name],
 		}
 		if topic.Settings == nil {
-			topic.Settings = scriptSettings(t)
+			topic.Settings = scriptSettings(fx.topics.withMessageLimit(t))
 		}
 		ready = append(ready, topic)
 		if warning := fx.warnings[t.Name]; warning != "" {

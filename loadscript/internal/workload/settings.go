@@ -12,6 +12,12 @@ type Settings map[string]string
 // Compacts reports whether the topic is compacted.
 func (l Settings) Compacts() bool { return strings.Contains(l["cleanup.policy"], "compact") }
 
+// MessageLimit returns max.message.bytes, or 0 if it is unknown.
+func (l Settings) MessageLimit() int {
+	limit, _ := strconv.Atoi(l["max.message.bytes"])
+	return limit
+}
+
 // Expires reports whether retention may have deleted records that are no older than age.
 func (l Settings) Expires(age time.Duration) bool {
 	if policy, known := l["cleanup.policy"]; known && !strings.Contains(policy, "delete") {
