@@ -18,7 +18,7 @@ partitions = param("partitions", 0, help = "partitions of a newly created topic;
 producers = param("producers", 1, help = "number of producers")
 acks = param("acks", "all", help = "acknowledgements required: all, 1 or 0; with all, the producers are idempotent")
 compression = param("compression", "none", help = "none, gzip, snappy, lz4 or zstd")
-linger = param("linger", "0s", help = "how long a producer waits to fill a batch")
+linger = param("linger", "", help = "how long a producer waits to fill a batch; default: 0s, whereas Kafka 4's producer waits 5ms")
 batch = param("batch", "auto", help = "maximum batch size; auto: 1MiB or batch.size of --command-config, raised to fit the largest record")
 group = param("group", "", help = "also consume the topic with this group")
 consumers = param("consumers", 1 if group else 0, help = "members of that group; without --group, it is named loadscript-load")
@@ -38,7 +38,7 @@ if schema or subject:
 key = gen.schema(subject = key_subject, message = key_message or None, pool = pool or None) if key_subject else None
 events = [topic(one.strip(), partitions = partitions or None) for one in name.split(",")]
 batching = {} if batch == "auto" else {"batch": batch}
-flows = [produce(events, producers = producers, value = value, key = key, acks = acks, compression = compression, linger = linger, **batching)]
+flows = [produce(events, producers = producers, value = value, key = key, acks = acks, compression = compression, linger = linger or None, **batching)]
 if consumers:
     flows.append(consume(events, group = group or "loadscript-load", members = consumers))
 

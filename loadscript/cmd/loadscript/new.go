@@ -23,7 +23,7 @@ events = topic("loadscript-%[1]s", partitions = 3)
 
 scenario(
     "%[1]s",
-    produce(events, producers = 2, value = gen.bytes("1KiB")),
+    produce(events, producers = 2, value = gen.bytes("1KiB"), linger = "5ms"),
     consume(events, group = "loadscript-%[1]s", members = 2),
     rate = rate,
     duration = duration,
@@ -41,7 +41,7 @@ timeout = param("timeout", "10s", help = "time after which an output is missing"
 scenario(
     "%[1]s",
     # The topic that your application reads.
-    produce("orders", key = gen.uuid(), value = {"id": gen.uuid(), "amount": gen.int(1, 500)}),
+    produce("orders", key = gen.uuid(), value = {"id": gen.uuid(), "amount": gen.int(1, 500)}, linger = "5ms"),
     # Its consumer group, which loadscript never joins.
     watch("%[1]s"),
     # The topic that it writes. Without one, remove this and reply.latency.

@@ -157,7 +157,7 @@ func (f *producerPerf) plan(properties *client.Properties, transactional bool) (
 		Topic: plan.Topic{Name: f.topic, Keep: true}, Producers: 1, NoProbes: true, NoStamps: !f.verify, JavaBatch: true,
 		Key:  plan.Key{Kind: perfKeys[f.keys], N: f.keyRange, Format: "decimal"},
 		Acks: d.Acks, Idempotent: d.Acks == "all" && !d.NoIdempotence, Compression: d.Compression, Linger: d.Linger,
-		ClientID: d.ProducerID, InFlight: d.InFlight, DeliveryTimeout: d.DeliveryTimeout, Hash: d.Hash,
+		ClientID: d.ProducerID, InFlight: d.InFlight, DeliveryTimeout: d.DeliveryTimeout, Hash: d.Hash, NoLinger: d.NoLinger,
 	}
 	var err error
 	if flow.Value, err = f.value(); err != nil {

@@ -41,7 +41,7 @@ func plainSettings(d plan.Defaults) (list []script.Setting) {
 	}
 	add(d.Acks != "", "acks", d.Acks)
 	add(d.Compression != "", "compression", d.Compression)
-	add(d.Linger > 0, "linger", fmt.Sprintf("%dms", d.Linger.Milliseconds()))
+	add(d.Linger > 0 || d.NoLinger, "linger", fmt.Sprintf("%dms", d.Linger.Milliseconds()))
 	return list
 }
 

@@ -117,6 +117,26 @@ func TestMessageLimitsFollowTheRecords(t *testing.T) {
 	}
 }
 
+func TestAnUnsetLingerIsNoted(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		args     string
+		defaults plan.Defaults
+		noted    bool
+	}{
+		{"", plan.Defaults{}, true},
+		{`linger = "0s"`, plan.Defaults{}, false},
+		{`linger = "5ms"`, plan.Defaults{}, false},
+		{"", plan.Defaults{NoLinger: true}, false},
+		{`value = gen.bytes("16KiB")`, plan.Defaults{}, false},
+	} {
+		s, _ := traffic(t, scripted(t, `produce("t", `+c.args+`), rate = 20, duration = "1s"`, c.defaults))
+		if noted := strings.Contains(fmt.Sprint(s.Notes), "1.0 records per batch, because linger is not set"); noted != c.noted {
+			t.Errorf("%+v: notes %q", c, s.Notes)
+		}
+	}
+}
+
 func TestRandomLettersAreCompressed(t *testing.T) {
 	letters, err := gen.NewValues(plan.Value{Kind: plan.ValueBytes, Size: 1000, Letters: true}, 1, 0, 1)
 	if err != nil {

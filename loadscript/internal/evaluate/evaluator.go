@@ -72,6 +72,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)
 	r.Validity = ev.validity(r, ev.outcome.Interrupted)
 	r.Notes = append(r.Notes, ev.encodingNotes(r.Validity)...)
+	r.Notes = append(r.Notes, ev.lingerNotes(r)...)
 	r.Notes = append(r.Notes, throttleNotes(r.Series)...)
 	r.Notes = append(r.Notes, ev.errorNotes()...)
 	r.Notes = append(r.Notes, ev.withBacklog().catchUpNotes()...)
@@ -126,6 +127,20 @@ func (ev *Evaluator) measurements(r *report.Scenario) {
 	ev.Totals(r)
 	ev.latencies(r)
 	r.Parts = ev.submetricTotals(r)
+}
+
+// Batches with fewer records than this, and below half of the Java client's batch.size, are what a linger would fill.
+const fewRecordsPerBatch = 3
+
+// lingerNotes says so if the default linger gave the cluster more batches than Kafka's producer may have sent.
+func (ev *Evaluator) lingerNotes(r *report.Scenario) []string {
+	unset := slices.ContainsFunc(ev.plan.Produce, func(f plan.Produce) bool { return f.Linger == 0 && !f.NoLinger })
+	w, records := &r.Wire, r.Totals.Handed
+	if !unset || records >= fewRecordsPerBatch*w.Batches || w.UncompressedBytes >= plan.JavaBatchSize/2*w.Batches {
+		return nil
+	}
+	return []string{fmt.Sprintf(`%.1f records per batch, because linger is not set; Kafka 4's producer has linger = "5ms"`,
+		float64(records)/float64(w.Batches))}
 }
 
 // errorNotes lists the clients' errors, the most frequent first.

@@ -141,7 +141,7 @@ func (d *driver) produce(f plan.Produce) plan.Produce {
 	c := d.clients
 	f.Acks, f.Idempotent, f.Compression, f.Linger, f.ClientID = c.Acks, d.idempotent(), c.Compression, c.Linger, c.ProducerID
 	f.BatchBytes, f.InFlight, f.DeliveryTimeout = max(c.BatchBytes, f.SmallestBatch()), c.InFlight, c.DeliveryTimeout
-	f.JavaBatch, f.Hash = true, c.Hash
+	f.JavaBatch, f.Hash, f.NoLinger = true, c.Hash, c.NoLinger
 	return f
 }
 

@@ -25,6 +25,7 @@ type Defaults struct {
 	Compression     string
 	Hash            Hash
 	Linger          time.Duration
+	NoLinger        bool // linger.ms is 0
 	BatchBytes      int
 	InFlight        int
 	DeliveryTimeout time.Duration

@@ -27,6 +27,7 @@ func (c *call) producerDefaults(p *plan.Produce) {
 	}
 	fallBack(c, "compression", &p.Compression, d.Compression)
 	fallBack(c, "linger", &p.Linger, d.Linger)
+	p.NoLinger = p.Linger == 0 && (c.has("linger") || d.NoLinger)
 	fallBack(c, "client_id", &p.ClientID, d.ProducerID)
 	if !p.Pinned {
 		p.Hash = cmp.Or(p.Hash, d.Hash)

@@ -31,6 +31,7 @@ func Defaults(p *client.Properties, d plan.Defaults) plan.Defaults {
 	}
 	d.Hash = cmp.Or(hash(p), d.Hash)
 	Milliseconds(p, "linger.ms", &d.Linger, 0, time.Minute)
+	d.NoLinger = d.Linger == 0 && (d.NoLinger || p.Has("linger.ms"))
 	Milliseconds(p, "delivery.timeout.ms", &d.DeliveryTimeout, max(time.Second, d.Linger), math.MaxInt64)
 	number(p, "batch.size", &d.BatchBytes, 1, plan.MaxValueBytes)
 	number(p, inFlight, &d.InFlight, 1, plan.MaxInFlightRequests)
