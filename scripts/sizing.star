@@ -8,6 +8,7 @@ Takes 6 minutes by default, 2 per size, plus the drain; --duration 30s shortens 
 """
 
 load("//lib/rates.star", "at_least", "per_second")
+load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("6m"), help = "length of the run, a third for each size")
 small = param("small", "5k/s", help = "records per second of a small installation")
@@ -20,6 +21,7 @@ brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; defa
 
 value_bytes = 1024
 third = duration / 3
+config = retention(dur("0s" if brokers else "15s"))
 
 def budget(rate):
     """The resource budget of a size. The usage of a remote cluster cannot be measured; see its own monitoring."""
@@ -34,7 +36,7 @@ def budget(rate):
     ]
 
 for name, rate in [("small", small), ("medium", medium), ("large", large)]:
-    events = topic("loadscript-sizing-" + name, partitions = partitions)
+    events = topic("loadscript-sizing-" + name, partitions = partitions, config = config)
     scenario(
         name,
         produce(events, producers = producers, value = gen.bytes(value_bytes), acks = "all", idempotent = True, linger = "20ms"),

@@ -2,13 +2,14 @@
 
 Trends limit the growth of latency and of the broker's memory, file descriptors and goroutines, in the steady state of each
 process lifetime. Every hour a group member leaves and rejoins, a second group is deliberately slow, and an embedded broker
-is restarted every six hours. Retention is at most one hour, so disk usage stays small.
+is restarted every six hours. A short retention keeps the disk usage small.
 Takes 24 hours by default. --duration 10m gives a first impression; trends of runs below an hour are only warnings.
 """
 
 load("@std/limits.star", "no_leaks")
 load("@std/payloads.star", "order_event")
 load("//lib/rates.star", "per_second")
+load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("24h"), help = "length of the steady part")
 rate = param("rate", "5k/s", help = "records per second, all producers together")
@@ -20,8 +21,8 @@ brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; defa
 
 # The number of segments, and with it the broker's descriptors, levels off only once retention deletes as many as are rolled.
 # That must happen before the steady state, which is the second half of the run or of a broker's lifetime.
-retention_ms = int(min(dur("1h"), max(dur("10m"), duration / 24)) / dur("1ms"))
-events = topic("loadscript-soak", partitions = partitions, config = {"retention.ms": str(retention_ms), "segment.ms": str(retention_ms // 6)})
+keep = min(dur("1h"), max(dur("10m"), duration / 24)) if brokers else dur("5m")
+events = topic("loadscript-soak", partitions = partitions, config = retention(keep))
 
 # A member leaves halfway between two possible restarts. A broker that is down cannot receive its LeaveGroup request, and the
 # whole group would then wait for the session timeout.

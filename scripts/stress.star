@@ -6,6 +6,7 @@ Takes 11 minutes by default, plus the drain; --duration 1m holds the peak for on
 """
 
 load("//lib/rates.star", "at_least", "scaled")
+load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("10m"), help = "length of the peak; the ramp before it and the baseline after it add a tenth")
 rate = param("rate", "50k/s", help = "records per second at the peak, all producers together")
@@ -16,7 +17,7 @@ partitions = param("partitions", 24, help = "partitions of the topic")
 size = param("size", "1KiB", help = "size of each value")
 brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
-events = topic("loadscript-stress", partitions = partitions)
+events = topic("loadscript-stress", partitions = partitions, config = retention(dur("0s" if brokers else "30s")))
 around = max(dur("1s"), min(dur("30s"), duration / 20))
 
 scenario(

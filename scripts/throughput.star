@@ -6,6 +6,7 @@ Takes 30 minutes by default, plus the drain; --duration 1m shortens it.
 """
 
 load("//lib/rates.star", "at_least")
+load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("30m"), help = "length of the run")
 rate = param("rate", "10k/s", help = "records per second, all producers together")
@@ -15,7 +16,7 @@ partitions = param("partitions", 12, help = "partitions of the topic")
 size = param("size", "1KiB", help = "size of each value")
 brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
-events = topic("loadscript-throughput", partitions = partitions)
+events = topic("loadscript-throughput", partitions = partitions, config = retention(dur("0s" if brokers else "3m")))
 
 scenario(
     "throughput",

@@ -155,6 +155,7 @@ func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progr
 	if dir == "" {
 		dir = os.TempDir()
 	}
+	o.Config = append(o.Config, fmt.Sprint("log.retention.check.interval.ms=", plan.RetentionCheckInterval.Milliseconds()))
 	o.Log, o.Binary = filepath.Join(dir, brokerLog), opts.Streambus
 	c, err := cluster.Start(ctx, o)
 	if err != nil {

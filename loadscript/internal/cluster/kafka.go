@@ -125,6 +125,7 @@ func kafkaSettings(nodes int) []string {
 	factor, minISR := child.Replicas(nodes)
 	set := []string{
 		fmt.Sprint("default.replication.factor=", factor), "group.initial.rebalance.delay.ms=100", "auto.create.topics.enable=false",
+		"log.segment.delete.delay.ms=1000", // so that retention frees the disk
 		fmt.Sprint("transaction.state.log.min.isr=", minISR), fmt.Sprint("share.coordinator.state.topic.min.isr=", minISR),
 	}
 	for _, topic := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {

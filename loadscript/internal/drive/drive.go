@@ -34,7 +34,9 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	}
 	res.Cluster.Brokers = opts.Brokers
 	code := plan.ExitPass
-	err := runAll(ctx, p, opts, res)
+	running, cancel := withEndRun(ctx, &opts)
+	defer cancel(nil)
+	err := runAll(running, p, opts, res)
 	if !opts.Dedicated {
 		err = opts.client().Diagnose(ctx, err)
 	}
@@ -49,6 +51,9 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	res.Interrupted = ctx.Err() != nil
 	res.ElapsedNs = int64(time.Since(begun))
 	evaluate.Finish(res, code)
+	if diskFull(running) != "" && res.Verdict.ExitCode == int(plan.ExitInvalid) {
+		res.Verdict.Meaning = "the measurement is invalid: the brokers' disk is full"
+	}
 	if errors.Is(err, kclient.ErrRejected) && res.Verdict.ExitCode == int(plan.ExitUnreachable) {
 		res.Verdict.Meaning = kclient.ErrRejected.Error()
 	}

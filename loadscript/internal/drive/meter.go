@@ -29,7 +29,7 @@ type meter struct {
 }
 
 func newMeter(s *scenario) *meter {
-	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction, FreeSpace: s.opts.FreeSpace}
+	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction}
 	m := &meter{
 		run: s.execution, consumers: &s.consumers, watched: s.watched, violations: newViolationWatcher(s),
 		monitor:    evaluate.NewMonitor(s.schedule, s.timeline, limits),
@@ -39,6 +39,7 @@ func newMeter(s *scenario) *meter {
 	}
 	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
 	m.complete = func(sample *measure.Sample) {
+		s.checkDisk(&sample.Second)
 		s.updateLeaders()
 		s.watched.sample(&sample.Second, s.topics)
 		s.metrics.SamplePartitions(sample.Second)

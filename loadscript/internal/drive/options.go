@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/client"
-	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
@@ -40,18 +39,18 @@ type Options struct {
 	// Grace limits the drain after an interrupt, and how long verification may then make no progress. It raises the
 	// cleanup timeout if it is longer. The default is 5 s.
 	Grace       time.Duration
-	LateLimit   time.Duration      // default pace.DefaultLateLimit
-	Virtual     bool               // the run is in a testing/synctest bubble and cannot use kernel timers
-	LagFloor    time.Duration      // generator lag below this never invalidates a run
-	CPUFraction float64            // fraction of the usable cores above which the generator is overloaded
-	Security    client.Security    // TLS and SASL
-	Dial        kclient.Dial       // nil dials TCP, with TLS if Security has it
-	Control     fault.Control      // controls the broker processes; nil if the run did not start them
-	Hooks       fault.Hooks        // apply kill and restart faults to brokers that the run did not start; may be nil
-	Operation   *Operation         // holds the load of the plan's only scenario, see CheckOperation; may be nil
-	Peers       *proxy.Net         // controls the links between brokers; nil if the run does not own them
-	FreeSpace   evaluate.FreeSpace // of the brokers' data directory; nil if unknown
-	Dedicated   bool               // the cluster was started for this run and has no other users
+	LateLimit   time.Duration   // default pace.DefaultLateLimit
+	Virtual     bool            // the run is in a testing/synctest bubble and cannot use kernel timers
+	LagFloor    time.Duration   // generator lag below this never invalidates a run
+	CPUFraction float64         // fraction of the usable cores above which the generator is overloaded
+	Security    client.Security // TLS and SASL
+	Dial        kclient.Dial    // nil dials TCP, with TLS if Security has it
+	Control     fault.Control   // controls the broker processes; nil if the run did not start them
+	Hooks       fault.Hooks     // apply kill and restart faults to brokers that the run did not start; may be nil
+	Operation   *Operation      // holds the load of the plan's only scenario, see CheckOperation; may be nil
+	Peers       *proxy.Net      // controls the links between brokers; nil if the run does not own them
+	FreeSpace   FreeSpace       // of the brokers' data directory; nil if unknown
+	Dedicated   bool            // the cluster was started for this run and has no other users
 
 	Segment       workload.Segment // this generator's share of a distributed run
 	OnlyNewTopics bool             // refuse existing topics, unless loadscript runs created or filled them
@@ -69,6 +68,8 @@ type Options struct {
 	RestartApplication func(group string) error
 	// Verify runs the verify hook after the drain of each scenario that produces. An error fails the check. It may be nil.
 	Verify func(ctx context.Context, scenario string, inputs InputFiles) error
+
+	endRun func(diskFullError) // set by Run
 }
 
 // Defaults of Options.

@@ -51,6 +51,7 @@ func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 		}
 	}
 	o.End, o.Interrupted, o.BrokerDied = s.clocks.Load.Now(), ctx.Err() != nil, died(s.opts.Dead)
+	o.DiskFull = diskFull(ctx)
 	return evaluate.New(s.meter.monitor, s.metrics, o)
 }
 

@@ -111,7 +111,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		ev.judgeCorrectnessOnly(r)
 	}
 	r.Warnings = append(r.Warnings, inconclusiveChecks(r)...)
-	setExitCode(r, failures(r, ev.outcome.Interrupted))
+	setExitCode(r, failures(r, ev.outcome.Interrupted && ev.outcome.DiskFull == ""))
 }
 
 // withBacklog returns the consume flows that began with a backlog.

@@ -93,19 +93,6 @@ func TestValidity(t *testing.T) {
 			t.Errorf("%s: valid %t, want %t: %+v", name, v.Valid, c.valid, v.Findings)
 		}
 	}
-	for _, c := range []struct {
-		free   int64
-		errors float64
-		valid  bool
-	}{{64 << 20, 0.5, false}, {64 << 20, 0, true}, {1 << 30, 0.5, true}} {
-		s, r := measured(50*ms, ms, full, nil)
-		s.monitor.limits.FreeSpace = func() (int64, string, error) { return c.free, "/tmp/data", nil }
-		r.Totals.ErrorsRate = c.errors
-		if v := s.validity(r, false); v.Valid != c.valid {
-			t.Errorf("%d bytes are left, and of the records %v were refused: valid %t, want %t: %+v", c.free, c.errors,
-				v.Valid, c.valid, v.Findings)
-		}
-	}
 	s, r := measured(50*ms, ms, full, nil)
 	r.Totals.Acked = 0
 	if s.validity(r, false).Valid {

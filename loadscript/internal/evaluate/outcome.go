@@ -37,6 +37,7 @@ type Outcome struct {
 
 	End         time.Duration // on the load clock
 	Interrupted bool
+	DiskFull    string // if set, a full disk interrupted the run instead of a signal
 	BrokerDied  bool
 	VerifyErr   error // why verification did not finish
 }

@@ -53,6 +53,9 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 	for _, f := range ev.outcome.Findings {
 		find(f)
 	}
+	if full := ev.outcome.DiskFull; full != "" {
+		add("free space for the brokers' data", "enough for the load", full, false)
+	}
 	if why := unknownRecovery(r); why != "" && ev.plan.LimitsRecovery() && !interrupted {
 		add("recovery.time", "load before and after each fault", why, false)
 	}
@@ -67,10 +70,6 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 		find(f)
 	}
 	v.GeneratorLimit = ev.GeneratorLimit(r)
-	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
-		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace),
-			fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
-	}
 	if r.Totals.Acked == 0 && !interrupted && !ev.schedule.Segment.Distributed() { // a segment may have no clients
 		add("records acknowledged", "> 0", "0: nothing was measured", false)
 	}
@@ -163,17 +162,6 @@ func (ev *Evaluator) encodingNotes(v report.Validity) (notes []string) {
 	return notes
 }
 
-// minFreeSpace is slightly more than a broker's reserve (log.reserve.bytes). With less, the broker rejects records, and
-// the run has measured the local disk's capacity.
-const minFreeSpace = 96 << 20
-
-func (ev *Evaluator) freeSpace() (free int64, dir string, err error) {
-	if ev.monitor.limits.FreeSpace == nil {
-		return minFreeSpace, "", nil
-	}
-	return ev.monitor.limits.FreeSpace()
-}
-
 // lagIsHarmless reports whether generator lag cannot have changed the verdict. Lag only increases latencies measured
 // from the intended time, so upper limits on them that pass would also pass without it. Without such thresholds, lag up
 // to maxHarmlessLag leaves counts and rates intact.
@@ -199,13 +187,9 @@ func (ev *Evaluator) lagIsHarmless(r *report.Scenario, lag time.Duration) bool {
 	return n > 0 || lag <= maxHarmlessLag
 }
 
-// FreeSpace returns the free bytes of a directory, and its path.
-type FreeSpace func() (free int64, dir string, err error)
-
-// Limits says when the generator or its machine invalidates a measurement. Zero fields take the defaults.
+// Limits says when the generator invalidates a measurement. Zero fields take the defaults.
 type Limits struct {
 	LagFloor    time.Duration // generator lag below this never invalidates a run
 	Cores       float64       // that the generator can use
 	CPUFraction float64       // fraction of those cores above which the generator is overloaded
-	FreeSpace   FreeSpace     // of the brokers' data directory; nil if unknown
 }

@@ -9,12 +9,14 @@ import (
 
 // Kafka's defaults for what bounds a topic's size.
 const (
-	defaultRetention       = 7 * 24 * time.Hour // also that of segment.ms
-	defaultSegmentBytes    = 1 << 30
-	retentionCheckInterval = 5 * time.Minute
+	defaultRetention    = 7 * 24 * time.Hour // also that of segment.ms
+	defaultSegmentBytes = 1 << 30
 )
 
-// DiskBytes estimates the most data that the plan keeps on a cluster of the given size at one time, over all replicas
+// RetentionCheckInterval is the log.retention.check.interval.ms of the brokers that a run starts.
+const RetentionCheckInterval = 2 * time.Second
+
+// DiskBytes estimates the most data that the plan keeps at one time on a cluster that the run starts, over all replicas
 // and before compression. Load without a schedule or a record count adds nothing, because its volume is unknown.
 func (p *Plan) DiskBytes(brokers int) int64 {
 	stored := map[string]float64{} // by topic; a later scenario may add to it
@@ -61,5 +63,5 @@ func (t *Topic) retained(bytes float64, length time.Duration) float64 {
 	live := min(perMs*setting("retention.ms", week), partitions*setting("retention.bytes", math.Inf(1)))
 	// Retention deletes only whole segments, and only at its next check.
 	segments := min(perMs*setting("segment.ms", week), partitions*setting("segment.bytes", defaultSegmentBytes))
-	return min(bytes, live+segments+perMs*float64(retentionCheckInterval.Milliseconds()))
+	return min(bytes, live+segments+perMs*float64(RetentionCheckInterval.Milliseconds()))
 }

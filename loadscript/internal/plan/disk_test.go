@@ -23,8 +23,8 @@ func TestDiskBytes(t *testing.T) {
 	}{
 		"everything is kept":    {[]Scenario{day("1", "", a)}, 1, 86_400},
 		"three replicas":        {[]Scenario{day("1", "", a)}, 5, 3 * 86_400},
-		"retention by time":     {[]Scenario{day("1", "", hourly)}, 1, 3600 + 600 + 300},
-		"retention by size":     {[]Scenario{day("1", "", sized)}, 1, 100 + 20 + 300},
+		"retention by time":     {[]Scenario{day("1", "", hourly)}, 1, 3600 + 600 + 2},
+		"retention by size":     {[]Scenario{day("1", "", sized)}, 1, 100 + 20 + 2},
 		"one topic after other": {[]Scenario{day("1", "", a), day("2", "", b)}, 1, 86_400},
 		"the same topic again":  {[]Scenario{day("1", "", a), day("2", "", a)}, 1, 2 * 86_400},
 		"concurrent scenarios":  {[]Scenario{day("1", "", a), day("2", "1", b)}, 1, 2 * 86_400},

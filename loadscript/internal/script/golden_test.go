@@ -32,6 +32,16 @@ func TestGoldenPlans(t *testing.T) {
 		if s.Doc == "" {
 			t.Errorf("%s has no docstring", file)
 		}
+		brokers := 1
+		for _, sc := range s.Plan.Scenarios {
+			if sc.Cluster != nil {
+				brokers = max(brokers, sc.Cluster.Brokers)
+			}
+		}
+		// A quarter of the 3 GiB that the guide promises is left for headers, indexes and the brokers' own files.
+		if need := s.Plan.DiskBytes(brokers); need > 2304<<20 {
+			t.Errorf("%s stores %d MiB: give its topics a retention", file, need>>20)
+		}
 		var got bytes.Buffer
 		enc := json.NewEncoder(&got)
 		enc.SetIndent("", "  ")
