@@ -126,7 +126,8 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 	}
 	stoppedEarly := phase != "running" && time.Duration(t.TNs) < m.schedule.Plan.Duration()
 	for _, w := range m.trackers {
-		if stoppedEarly && isThroughput(w.plan.Metric) {
+		allSent := phase != "running" && m.schedule.Plan.EndsByCount() && aboutProducers(w.plan.Metric)
+		if (stoppedEarly || allSent) && isThroughput(w.plan.Metric) {
 			continue // no load is offered, so the rate says nothing about the cluster
 		}
 		w.observe(t)

@@ -30,6 +30,8 @@ func formatValue(unit plan.Unit, v float64) string {
 		return "none"
 	case unit == plan.UnitDuration:
 		return humanize.Latency(int64(v))
+	case unit == plan.UnitRate:
+		return report.FormatRate(v)
 	}
 	return plan.FormatValue(unit, v)
 }
@@ -102,6 +104,9 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		g := w.whole
 		if known = g.value(&out); known && tooSparse(g.missing, g.missing+g.width) {
 			why = fmt.Sprintf("it had no value for %.0f of %.0f s", g.missing, g.missing+g.width)
+		}
+		if rate, ok := ev.meanThroughput(r, t); ok && !w.watched {
+			out.Value, known = rate, true
 		}
 		if t.Metric == "consume.lag" && w.final && !t.OutsideFaults { // A burst can end between two polls of a watched group.
 			out.Value = max(out.Value, float64(ev.outcome.Watched[t.Group].LoadEndLag))

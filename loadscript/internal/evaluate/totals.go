@@ -1,10 +1,12 @@
 package evaluate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
@@ -22,8 +24,9 @@ func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
 			if all.Sent > 0 {
 				out.ErrorsRate = float64(all.Failed+all.Unknown) / float64(all.Sent)
 			}
-			if exact, ok := ev.monitor.totals.Between(w, i+1); ok {
-				out.AckedRate, out.BytesRate = float64(exact.Acked)/length, float64(exact.Bytes)/length
+			if rate, ok := ev.exactRate(r, "produce.rate", i+1, w); ok {
+				out.AckedRate = rate
+				out.BytesRate, _ = ev.exactRate(r, "produce.bytes", i+1, w)
 			} else if acked, bytes, known := topicRates(r.Series, w, p.Topic); known {
 				out.AckedRate, out.BytesRate = acked, bytes
 			} else if length > 0 {
@@ -38,9 +41,7 @@ func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
 				out.Delivered, out.ReadBytes = out.Delivered+f.Delivered, out.ReadBytes+f.Bytes
 			}
 		}
-		if exact, ok := ev.monitor.totals.Between(w, i+1); ok && length > 0 {
-			out.ConsumeRate = float64(exact.Delivered) / length
-		}
+		out.ConsumeRate, _ = ev.exactRate(r, "consume.rate", i+1, w)
 		for _, row := range r.Series {
 			out.Lag = max(out.Lag, row.Lags[p.Group])
 		}
@@ -99,20 +100,54 @@ func meanRate(rows []report.Second, w workload.Window, count func(report.Second)
 	return sum / width
 }
 
-// rate returns the mean of count per second over a window. It is exact between two boundaries. If the load stopped
-// within the window, it comes from the rows.
-func (ev *Evaluator) rate(r *report.Scenario, w workload.Window, count func(measure.Traffic) int64) float64 {
-	if exact, ok := ev.monitor.totals.Between(w, 0); ok {
-		return float64(count(exact)) / (w.To - w.From).Seconds()
+// exactRate returns the mean of a throughput metric over a window, for an index of measure.Boundary.Traffic. ok is false
+// if the load stopped within the window.
+//
+// A load that ends by its count may take only milliseconds, so the consumers' rates then cover the drain too.
+func (ev *Evaluator) exactRate(r *report.Scenario, metric string, index int, w workload.Window) (rate float64, ok bool) {
+	counts, ok := ev.monitor.totals.Between(w, index)
+	if ev.plan.EndsByCount() && w.To > w.From && len(r.Series) > 0 {
+		counts, ok = ev.monitor.totals.Since(w.From, index)
+		if !aboutProducers(metric) {
+			w.To = max(w.To, time.Duration(r.Series[len(r.Series)-1].TNs))
+		}
 	}
-	return meanRate(r.Series, w, func(row report.Second) float64 { return float64(count(measure.TrafficOf(row))) })
+	if !ok {
+		return 0, false
+	}
+	n, _ := counts.Count(metric)
+	return float64(n) / (w.To - w.From).Seconds(), true
 }
 
-func acked(t measure.Traffic) int64 { return t.Acked }
+// rate returns the scenario's mean of a throughput metric over a window. The totals and the thresholds share it.
+func (ev *Evaluator) rate(r *report.Scenario, metric string, w workload.Window) float64 {
+	if rate, ok := ev.exactRate(r, metric, 0, w); ok {
+		return rate
+	}
+	return meanRate(r.Series, w, func(row report.Second) float64 {
+		n, _ := measure.TrafficOf(row).Count(metric)
+		return float64(n)
+	})
+}
+
+// meanThroughput returns the value of a threshold on a mean rate, as the totals have it. ok is false for any other
+// threshold, and if only the threshold's tracker can tell.
+func (ev *Evaluator) meanThroughput(r *report.Scenario, t plan.Threshold) (rate float64, ok bool) {
+	w := ev.schedule.Clip(period(ev.schedule, t))
+	if !isThroughput(t.Metric) || (t.Stat != "" && t.Stat != "mean") || t.OutsideFaults || w.To <= w.From || len(r.Series) == 0 {
+		return 0, false
+	}
+	if t.Topic == "" && t.Group == "" {
+		return ev.rate(r, t.Metric, w), true
+	}
+	i := slices.IndexFunc(ev.metrics.Submetrics, func(p *measure.Submetric) bool { return p.Topic == t.Topic && p.Group == t.Group })
+	if i < 0 {
+		return 0, false
+	}
+	return ev.exactRate(r, t.Metric, i+1, w)
+}
 
 func sent(t measure.Traffic) int64 { return t.Sent }
-
-func delivered(t measure.Traffic) int64 { return t.Delivered }
 
 // Totals fills in the counts and rates. r.Series must be set.
 func (ev *Evaluator) Totals(r *report.Scenario) {
@@ -138,17 +173,17 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(t.Handed)
 	}
 	w := ev.schedule.Clip(ev.schedule.Measured())
-	t.OfferedRate, t.HandedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, w, sent)
-	t.AckedRate, t.ConsumeRate = ev.rate(r, w, acked), ev.rate(r, w, delivered)
+	t.OfferedRate, t.HandedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, measure.SentRate, w)
+	t.AckedRate, t.ConsumeRate = ev.rate(r, "produce.rate", w), ev.rate(r, "consume.rate", w)
 	if ev.metrics.Process != nil {
-		t.ProcessRate = ev.rate(r, w, func(t measure.Traffic) int64 { return t.Processed })
+		t.ProcessRate = ev.rate(r, "process.rate", w)
 	}
 	for i := range r.Stages {
 		w, st := ev.schedule.Clip(ev.schedule.Stage(i)), &r.Stages[i]
 		whole := ev.schedule.Clip(workload.Window{From: time.Duration(st.StartNs), To: time.Duration(st.EndNs)})
 		st.StartNs, st.EndNs = int64(whole.From), int64(whole.To)
-		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, w, acked)
-		st.ConsumeRate = ev.rate(r, w, delivered)
+		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, "produce.rate", w)
+		st.ConsumeRate = ev.rate(r, "consume.rate", w)
 	}
 	ev.watchedTotals(r)
 	r.Peaks = map[string]float64{}

@@ -22,6 +22,7 @@ import (
 type tracker struct {
 	plan    plan.Threshold
 	slo     bool // part of find_max_rate's SLO: it can fail a trial but never aborts the run
+	watched bool // it follows a watched group's commits instead of the samples
 	w       workload.Window
 	final   bool       // no stage follows w
 	planned float64    // records scheduled in w
@@ -49,13 +50,19 @@ type tracker struct {
 	within *aggregate
 }
 
-func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
-	w := &tracker{plan: t, w: c.Measured()}
+// period returns the window that a threshold covers.
+func period(c *workload.Schedule, t plan.Threshold) workload.Window {
+	w := c.Measured()
 	for i, st := range c.Plan.Stages {
 		if t.During != "" && st.Name == t.During {
-			w.w = c.Stage(i)
+			w = c.Stage(i)
 		}
 	}
+	return w
+}
+
+func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
+	w := &tracker{plan: t, w: period(c, t)}
 	w.final = w.w.To == c.Plan.Duration()
 	w.setEnd(c, w.w.To)
 	if t.Window > 0 {

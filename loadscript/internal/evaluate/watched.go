@@ -50,6 +50,7 @@ func (ev *Evaluator) watchedRate(t plan.Threshold) *tracker {
 	g, measured := ev.outcome.Watched[t.Group]
 	t.Group = ""
 	w := newTracker(ev.schedule, t)
+	w.watched = true
 	period := ev.schedule.Clip(w.w)
 	for from := period.From; measured && from < period.To; from += time.Second {
 		to := min(from+time.Second, period.To)

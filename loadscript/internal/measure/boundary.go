@@ -110,6 +110,15 @@ func (b *BoundaryTotals) Add(t *Sample) {
 	}
 }
 
+// Since returns the counts from a boundary to the last sample, as Between does.
+func (b *BoundaryTotals) Since(at time.Duration, index int) (_ Traffic, ok bool) {
+	from := b.at[at]
+	if from == nil {
+		return Traffic{}, false
+	}
+	return b.running[index].Since(from[index]), true
+}
+
 // Between returns the counts in a window, for an index of Boundary.Traffic. ok is false unless the window lies between
 // two boundaries that the run has reached.
 func (b *BoundaryTotals) Between(w workload.Window, index int) (_ Traffic, ok bool) {

@@ -100,6 +100,8 @@ func (t Traffic) plus(b Traffic, factor float64) Traffic {
 // Count returns the counter behind a metric. ok is false if the metric has none.
 func (t Traffic) Count(metric string) (n int64, ok bool) {
 	switch metric {
+	case SentRate:
+		return t.Sent, true
 	case "produce.rate":
 		return t.Acked, true
 	case "consume.rate":
@@ -113,3 +115,6 @@ func (t Traffic) Count(metric string) (n int64, ok bool) {
 	}
 	return 0, false
 }
+
+// SentRate names the rate of the records sent to the client for Traffic.Count. No threshold can use it.
+const SentRate = "produce.sent.rate"

@@ -45,6 +45,9 @@ func (s *Scenario) Searches() bool { return s.Executor != nil && s.Executor.kind
 // Closed reports whether the scenario is a closed model, in which responses rather than a schedule pace the load.
 func (s *Scenario) Closed() bool { return s.Executor != nil && !s.Searches() }
 
+// EndsByCount reports whether the load lasts until its last record is acknowledged, instead of for a planned time.
+func (s *Scenario) EndsByCount() bool { return s.Closed() && !s.Executor.kind().timed }
+
 // SLO returns the thresholds that each rate of a search must pass.
 func (s *Scenario) SLO() []Threshold {
 	if s.Executor == nil {

@@ -109,9 +109,10 @@ func (c *Consumer) addCatchUp(f CatchUp) {
 	}
 }
 
-// measured reports whether thresholds count the row: it overlaps the load after the warm-up.
+// measured reports whether thresholds count the row: it overlaps the load after the warm-up, or follows a load that
+// ends by its count.
 func (s *Scenario) measured(row *Second) bool {
-	return row.TNs > s.WarmupNs && (len(s.Stages) == 0 || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs)
+	return row.TNs > s.WarmupNs && (len(s.Stages) == 0 || s.Config.EndsByCount() || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs)
 }
 
 // peakLag returns consume.lag.max.
