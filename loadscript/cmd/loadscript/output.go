@@ -31,7 +31,7 @@ func serveReport(port string, p *plan.Plan, stderr io.Writer) (*live.Report, err
 	if err != nil {
 		return nil, usagef("--live-report %s: want a port, such as 5665; the report is served only on 127.0.0.1", port)
 	}
-	server, err := live.ServeReport(uint16(number), &report.Results{Script: p.Script, Started: time.Now(), Partial: true})
+	server, err := live.ServeReport(uint16(number), &report.Results{Script: p.Script, Started: time.Now(), Partial: true, Plan: p})
 	if err != nil {
 		return nil, usagef("--live-report %s: %v: choose another port, or 0 for a free one", port, err)
 	}

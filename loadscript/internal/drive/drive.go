@@ -125,6 +125,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 	var saved *checkpoints
 	if opts.Checkpoint != nil {
 		saved = &checkpoints{save: opts.Checkpoint, header: *res, scenarios: make([]*report.Scenario, len(p.Scenarios))}
+		saved.header.Plan = p
 	}
 	results := make([]*report.Scenario, len(p.Scenarios))
 	defer func() {

@@ -138,8 +138,9 @@ func (o *outputs) statesFigure(i int, f report.Figure) map[string]bool {
 	line = cmp.Or(line, "\n  "+cmp.Or(f.Group, f.Metric)+" .* "+shown+`\s`)
 	stored := o.json.Scenarios[0].Figures[i]
 	compared := slices.ContainsFunc(o.compared.Rows, func(r compare.Row) bool { return r.Metric == f.Name() && r.B.Median == f.Value })
+	omitted := f.Metric == "produce.service_time" || f.Metric == "produce.delay" || (f.Metric == "dropped" && f.Value == 0)
 	return map[string]bool{
-		"the terminal": regexp.MustCompile(line).MatchString(o.terminal) || (f.Metric == "dropped" && f.Value == 0),
+		"the terminal": regexp.MustCompile(line).MatchString(o.terminal) != omitted,
 		"the page":     strings.Contains(o.page, "<dt>"+f.Name()+"</dt><dd>"+f.Shown()+"<"),
 		"junit.xml":    o.junit.Figures[i].Name == f.Name() && o.junit.Figures[i].Value == f.Shown(),
 		"results.json": stored.Name() == f.Name() && stored.Value == f.Value,

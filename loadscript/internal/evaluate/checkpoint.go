@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // Violations returns the requested invariants that the verdicts of a running scenario already violate.
@@ -36,6 +37,9 @@ func Checkpoint(monitor *Monitor, metrics *measure.Metrics, outcome *Outcome, vi
 
 	r := Describe(ev.schedule, outcome.Topics)
 	r.Ran, r.Partial, r.Validity.Valid, r.WarmupNs = true, true, true, min(r.WarmupNs, int64(now))
+	if length := ev.plan.Duration(); length < workload.OpenEnded {
+		r.LoadLength = length
+	}
 	r.Series = monitor.Series()
 	ev.measurements(&r)
 	r.Invariants = append(r.Invariants, violations...)

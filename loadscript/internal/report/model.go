@@ -36,6 +36,9 @@ type Results struct {
 	Verdict     Verdict            `json:"verdict"`
 
 	ClientProperties []ClientProperty `json:"client_properties,omitempty"`
+
+	// Plan is what the run is executing, for the live page. Only the partial results of a running test have it.
+	Plan *plan.Plan `json:"-"`
 }
 
 // ClientProperty says what became of a line of a client properties file or a driver file.
@@ -169,6 +172,9 @@ type Scenario struct {
 	MaxRateCaveat string `json:"max_rate_caveat,omitempty"`
 	// find_max_rate, if a trial had diverted replies: the highest passing rate without any, or 0 if there is none
 	MaxRateUndiverted *float64 `json:"max_rate_undiverted,omitempty"`
+
+	// LoadLength is the planned length of a running scenario's load, for the live page. It is 0 if its end is open.
+	LoadLength time.Duration `json:"-"`
 }
 
 // MarshalJSON adds the scenario's tables to its stored fields (R6).

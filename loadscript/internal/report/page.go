@@ -43,6 +43,7 @@ type page struct {
 	Reasons  []string
 	Live     bool   // a server sends updates
 	Running  string // for a live page before the verdict: how far the run is
+	Progress []progressBar
 }
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"n": humanize.Count}).Parse(pageHTML))
@@ -69,10 +70,7 @@ func writePage(w io.Writer, r *Results, live bool) error {
 		p.CSP += "; connect-src 'self'"
 	}
 	if live && r.Partial {
-		p.Word, p.Running = "RUNNING", "Waiting for the first results"
-		if len(r.Scenarios) > 0 {
-			p.Running = "Results after " + clock(time.Duration(r.ElapsedNs))
-		}
+		p.Word, p.Running, p.Progress = "RUNNING", running(r), progressBars(r)
 		p.Reasons = slices.DeleteFunc(slices.Clone(p.Reasons), func(reason string) bool { return strings.Contains(reason, PartialReason) })
 	}
 	if r.Cluster.Shared {

@@ -183,20 +183,17 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	list.Rows = append(list.Rows, shareRows(s)...)
 	if r := s.Replies; r != nil {
-		list.Add("answered", humanize.Count(r.Answered), r.summary(s.checksReplies()))
+		list.Add("answered", humanize.Count(r.Answered), s.withWarmup(r.summary(s.checksReplies()), r.Missing+r.Repeated+r.Wrong))
 	}
 	if !s.consumerOnly() {
-		list.Add("errors", plan.FormatPercent(n.ErrorsRate), n.errorKinds())
+		list.Add("errors", plan.FormatPercent(n.ErrorsRate), s.withWarmup(n.errorKinds(), n.Failed+n.Unknown))
 	}
 	if n.Dropped > 0 {
 		why := "backpressure delayed them too long"
 		if n.Pressed == 0 && s.Validity.GeneratorLimit != "" {
 			why = "loadscript fell too far behind"
 		}
-		list.Add("dropped", humanize.Count(n.Dropped), "never sent, because "+why)
-	}
-	if n.ProbeRecords > 0 {
-		list.Add("probes", humanize.Count(n.ProbeRecords), "extra records that tested the partitions beforehand")
+		list.Add("dropped", humanize.Count(n.Dropped), s.withWarmup("never sent, because "+why, n.Dropped))
 	}
 	switch took := humanize.Latency(s.Drain.TookNs); {
 	case s.Partial:
@@ -213,6 +210,14 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	t.b.WriteString(list.Render(t.width))
 	t.blank()
+}
+
+// withWarmup marks the description of failures that a threshold may count differently, because it excludes the warm-up.
+func (s *Scenario) withWarmup(text string, failures int64) string {
+	if s.WarmupNs > 0 && failures > 0 {
+		return text + " (warm-up included)"
+	}
+	return text
 }
 
 // errorKinds describes the produce errors, or returns "" if there were none.
@@ -280,7 +285,10 @@ func (t *textWriter) latencies(s *Scenario) {
 	}
 	rows := [][]string{head}
 	for _, m := range s.latencyMetrics() {
-		rows = append(rows, quantileRow(m.Name, &m.Whole))
+		// These two divide produce.latency for a diagnosis, which the report has room for.
+		if diagnostic := m.Name == "produce.service_time" || m.Name == "produce.delay"; !diagnostic || s.Fails(m.Name) {
+			rows = append(rows, quantileRow(m.Name, &m.Whole))
+		}
 	}
 	t.table(rows, "p90")
 }

@@ -60,7 +60,8 @@ func (t *textWriter) warnings(s *Scenario, prefix string) {
 // quotedInvariants are those whose counts the summary shows even if they pass.
 var quotedInvariants = []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InOrder, plan.NoCorruption, plan.ExactlyOnce}
 
-// passedChecks collapses the checks that passed into what was verified and a count of each kind.
+// passedChecks prints each threshold and trend that held with its value. It collapses the other checks that passed into
+// what was verified and a count of each kind.
 func (t *textWriter) passedChecks(s *Scenario) {
 	for _, f := range s.Validity.Findings {
 		if f.Pass && f.Required == "completed" { // a drill, whose outcome is what the run was for
@@ -74,11 +75,14 @@ func (t *textWriter) passedChecks(s *Scenario) {
 			continue
 		}
 		passed[c.Kind]++
+		if c.Kind == "threshold" || c.Kind == "trend" {
+			t.check(t.mark(true), "", Check{Name: c.Name, Measured: c.Measured})
+		}
 		if slices.Contains(quotedInvariants, plan.Invariant(c.Name)) {
 			verified = append(verified, c.Measured)
 		}
 	}
-	for _, noun := range []string{"invariant", "threshold", "trend", "validity check"} {
+	for _, noun := range []string{"invariant", "validity check"} {
 		if n := passed[strings.TrimSuffix(noun, " check")]; n > 0 {
 			counts = append(counts, text.Plural(n, noun))
 		}

@@ -103,6 +103,8 @@ func violationsCard(s *Scenario) card {
 	switch {
 	case count > 0:
 		return card{name, humanize.Count(count), strings.Join(found, ", "), class}
+	case s.Partial && len(s.Config.Verify) > 0:
+		return card{name, "none so far", "verified in full only at the end", "weak"}
 	case len(unchecked) > 0 || len(s.Invariants) == 0:
 		return card{name, "unknown", "not checked: " + cmp.Or(strings.Join(unchecked, ", "), all), class}
 	}
