@@ -3,6 +3,7 @@ package compare
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -78,9 +79,36 @@ func markdownList(items []string) string {
 	}
 	var b strings.Builder
 	for _, item := range items {
-		b.WriteString("* " + codeSpan(item) + "\n")
+		b.WriteString("* " + sentence(item) + "\n")
 	}
 	return b.String() + "\n"
+}
+
+var (
+	// token matches a command in backticks, or a word.
+	token = regexp.MustCompile("`[^`]+`\\S*|\\S+")
+	// punctuated divides a token into its opening punctuation, its text and its closing punctuation.
+	punctuated = regexp.MustCompile(`(?s)^(\(?)(.+?)([),.:;]*)$`)
+	// inert matches the words, figures and operators that GitHub leaves alone. It links a commit's hash.
+	inert      = regexp.MustCompile(`^("?\pL+('\pL+)?"?|[-+]?\d[\d,.]*(%|[a-zµ]{1,2}|[kM]?/s)?|%|[<>]=?|→)$`)
+	commitHash = regexp.MustCompile(`[[:xdigit:]]{7}`)
+)
+
+// sentence returns prose in which only the words that could be markup, a mention or a link are code.
+func sentence(s string) string {
+	words := token.FindAllString(strings.Join(strings.FieldsFunc(s, unicode.IsControl), " "), -1)
+	for i, word := range words {
+		parts := punctuated.FindStringSubmatch(word)
+		open, text, end := parts[1], parts[2], parts[3]
+		if inert.MatchString(text) && !commitHash.MatchString(text) {
+			continue
+		}
+		if len(text) > 2 && text[0] == '`' && text[len(text)-1] == '`' {
+			text = text[1 : len(text)-1]
+		}
+		words[i] = open + codeSpan(text) + end
+	}
+	return strings.Join(words, " ")
 }
 
 // collapsed returns a section that opens on a click, or "" if its body is empty.

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -20,7 +21,11 @@ func TestMarkdownHasTheVerdictOfTheGateAndEveryRow(t *testing.T) {
 	} {
 		got, c := markdown(t, g), Compare(g, DefaultMargins)
 		_, want := Gate(c, g)
-		want = append(append(want, c.Pairs[0].Warnings...), "## Load test: "+word+"\n")
+		want = append(want, c.Pairs[0].Warnings...)
+		for i := range want {
+			want[i] = sentence(want[i])
+		}
+		want = append(want, "## Load test: "+word+"\n")
 		for _, r := range c.Pairs[0].Rows {
 			want = append(want, strings.Join([]string{"`" + r.Metric + "`", r.median(&r.A), r.median(&r.B), r.estimate(), string(r.Verdict)}, " | "))
 		}
@@ -55,10 +60,23 @@ func TestMarkdownQuotesTheUsersText(t *testing.T) {
 		t.Errorf("the scenario's name is not one cell:\n%s", got)
 	}
 	for line := range strings.Lines(got) {
-		for i, part := range strings.Split(line, "``") {
-			if i%2 == 0 && strings.Contains(part, "@team") {
-				t.Errorf("the text is outside a code span: %s", line)
-			}
+		if strings.Contains(spans.ReplaceAllString(line, ""), "@team") {
+			t.Errorf("the text is outside a code span: %s", line)
+		}
+	}
+}
+
+// spans matches the code spans whose fences have one or two backticks.
+var spans = regexp.MustCompile("`` .*? ``|`[^`]+`")
+
+func TestMarkdownSentencesAreProse(t *testing.T) {
+	for text, want := range map[string]string{
+		"significant regression of more than 5 %: spike produce.latency.p99": "significant regression of more than 5 %: spike `produce.latency.p99`",
+		"too few (2); use `loadscript run --repeat 10`, or --margin":         "too few (2); use `loadscript run --repeat 10`, or `--margin`",
+		"@team #1 GH-2 deadbeef :smile: www.example.com <b> *a*\n# b":        "`@team` `#1` `GH-2` `deadbeef` `:smile`: `www.example.com` `<b>` `*a*` `#` b",
+	} {
+		if got := sentence(text); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

@@ -226,7 +226,11 @@ func written(sc *plan.Scenario, topic string) bool {
 // mayExpireUnread reports whether retention may delete records of a topic that only the final read-back would verify.
 // Reading them during the run instead would add a consumer's load to the measurement.
 func mayExpireUnread(sc *plan.Scenario, f *topicState) bool {
-	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.expires(sc, sc.Duration()) &&
+	length := sc.Duration()
+	if length >= workload.OpenEnded {
+		length = 0 // The length is unknown, so only a limit on the size is a reason to warn.
+	}
+	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.expires(sc, length) &&
 		!slices.ContainsFunc(sc.Consume, func(c plan.Consume) bool { return c.Topic.Name == f.plan.Name })
 }
 

@@ -91,6 +91,8 @@ func (fs Consumers) catchUpNotes() (notes []string) {
 	for _, f := range fs {
 		size, took := f.Backlog, f.CatchUp
 		switch {
+		case size == 0 && f.Delivered > 0:
+			notes = append(notes, workload.ConsumerName(f.Plan)+" started at the log end, so it had no backlog to catch up on")
 		case size == 0:
 			notes = append(notes, workload.ConsumerName(f.Plan)+" found nothing to read: it was already at the log end")
 		case took == 0 && f.Plan.Late:

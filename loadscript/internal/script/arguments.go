@@ -109,6 +109,10 @@ func (a *arguments) keyword(name string, v starlark.Value) {
 	a.unknown(name)
 }
 
+// topicSettings has an example of each parameter of topic(…) that a script may pass to a flow by mistake. The nearest
+// name would mislead: partition sends the whole load to one partition.
+var topicSettings = map[string]string{"partitions": "6", "replication": "3", "min_insync": "2", "config": `{"retention.ms": "600000"}`, "keep": "True"}
+
 // unknown reports an unknown keyword.
 func (a *arguments) unknown(name string) {
 	p := problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true}
@@ -118,6 +122,12 @@ func (a *arguments) unknown(name string) {
 	}
 	if len(names) == 0 {
 		p.msg = fmt.Sprintf("unknown parameter %q: the function takes none", name)
+		a.problems = append(a.problems, p)
+		return
+	}
+	if example, ok := topicSettings[name]; ok && (a.table.Name == "produce" || a.table.Name == "consume") {
+		p.msg = fmt.Sprintf("%s is a setting of the topic: pass it to topic(…)", name)
+		p.example = fmt.Sprintf(`%s(topic("orders", %s = %s))`, a.table.Name, name, example)
 		a.problems = append(a.problems, p)
 		return
 	}

@@ -81,6 +81,7 @@ const maxPlaceholders = 1000
 
 func buildTemplate(c *call) (any, error) {
 	text, values := arg[string](c, "text"), arg[[]plan.Field](c, "values")
+	c.noteFileName("text")
 	v := plan.Value{Kind: plan.ValueTemplate}
 	var out strings.Builder
 	used := map[string]int{}
@@ -160,6 +161,7 @@ func samplesOf(c *call, how saved.Layout) (plan.Value, error) {
 	for _, note := range notes {
 		c.s.note(c.pos, name+": "+note)
 	}
+	c.notePlaceholders(name, v)
 	return v, c.rejectPath(err)
 }
 
