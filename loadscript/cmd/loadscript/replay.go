@@ -138,11 +138,18 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 		c.note(flows[0], note)
 	}
 	for _, warning := range findings.Warnings {
-		c.note(flows[0], warning)
-		c.notes[len(c.notes)-1].Warning = true
+		c.notes = append(c.notes, plan.Problem{Pos: flows[0].Pos, Message: warning, Warning: true})
 	}
 	rules, err := gen.MaskRules(flows[0])
 	c.rules = append(c.rules, rules...)
+
+	// A replay that only edits fields hides nothing, so its findings do not qualify the verdict.
+	replay := flows[0].Replay
+	if slices.ContainsFunc(rules, func(r mask.Rule) bool { return !r.Edit }) {
+		replay.Warnings = findings.Warnings
+	} else {
+		replay.Notes = append(replay.Notes, findings.Warnings...)
+	}
 	return err
 }
 

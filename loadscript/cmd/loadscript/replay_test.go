@@ -248,6 +248,25 @@ func TestARenamedFieldIsShown(t *testing.T) {
 	c.expect(d.capture()+" --mask value.name --mask value.who", plan.ExitPass, "unmasked in topic t: nothing")
 }
 
+func TestOnlyWarningsOfMaskingQualifyTheVerdict(t *testing.T) {
+	t.Parallel()
+	for argument, want := range map[string]bool{
+		`mask = ["value.name"]`: true, `fields = {"name": gen.name()}`: true, `mask = ["value.name?"]`: false, `fields = {"name": 0}`: false,
+	} {
+		c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+		d.write("c", kcatLine(0, "", []byte(`{"name":"Ada"}`))+kcatLine(0, "", []byte(`{"who":"Bob"}`)))
+		c.expect(d.run(`replay("c", to = "t", speed = "max", `+argument+")"), plan.ExitPass, "")
+		var results struct{ Verdict struct{ Warnings []string } }
+		data, err := os.ReadFile(d.path + "/out/results.json")
+		if err := errors.Join(err, json.Unmarshal(data, &results)); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(results.Verdict.Warnings, "\n"); strings.Contains(got, "is missing in 1 of 2 records") != want {
+			t.Errorf("%s: the verdict has the warnings %q", argument, got)
+		}
+	}
+}
+
 // The expected values are the output of release 0.8.
 func TestASecretKeepsItsNamesAndAddresses(t *testing.T) {
 	t.Parallel()

@@ -146,7 +146,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 			s := newScenario(p, i, client, admin, fixtures, partial, opts)
 			s.position.round, s.checkpoints = number, saved
 			s.checkpointer.frequent = opts.FrequentCheckpoints
-			s.outcome.Warnings = check.warnings[&p.Scenarios[i]]
+			s.outcome.Warnings = append(maskingWarnings(&p.Scenarios[i]), check.warnings[&p.Scenarios[i]]...)
 			r = append(r, s)
 			done[i] = true
 		}

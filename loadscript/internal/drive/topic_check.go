@@ -275,3 +275,15 @@ func sampleRecords(s *plan.Scenario, w writer, partitions int32) (samples []capt
 	}
 	return samples, nil
 }
+
+// maskingWarnings returns what the checks of masking found in the captures of a scenario.
+func maskingWarnings(s *plan.Scenario) (list []report.Warning) {
+	for i := range s.Produce {
+		if r := s.Produce[i].Replay; r != nil {
+			for _, text := range r.Warnings {
+				list = append(list, report.Warning{Kind: report.NotChecked, Check: "masking", Text: text})
+			}
+		}
+	}
+	return list
+}

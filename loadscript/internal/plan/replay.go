@@ -63,6 +63,8 @@ type Replay struct {
 	SchemaDependent string `json:"-"`
 	// Notes go into the report.
 	Notes []string `json:"-"`
+	// Warnings say where personal data may remain after masking. They go into the verdict.
+	Warnings []string `json:"-"`
 }
 
 // Masks reports whether the flow is a replay that replaces data within its records.
