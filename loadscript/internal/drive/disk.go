@@ -32,13 +32,25 @@ func diskFull(ctx context.Context) string {
 // retry a full disk's error, so they may show only as a second without an acknowledgement.
 func (s *scenario) checkDisk(row *report.Second) {
 	stalled := row.Acked == 0 && row.InFlight > 0 && row.WidthNs > int64(time.Second/2) && s.timeline.ActiveFaults() == ""
-	if s.opts.FreeSpace == nil || (row.Errors == 0 && !stalled) {
+	if row.Errors == 0 && !stalled {
 		return
 	}
-	if free, dir, err := s.opts.FreeSpace(); err == nil && free < minFreeSpace {
-		s.opts.endRun(diskFullError(fmt.Sprintf("%s left in %s: free some space, set TMPDIR to a larger disk, or give the topics a retention.ms",
-			humanize.ShortBytes(free), dir)))
+	if full := s.opts.lackOfSpace(); full != "" {
+		s.opts.endRun(full)
 	}
+}
+
+// lackOfSpace describes the brokers' disk if it is known to be full, and otherwise returns "".
+func (o *Options) lackOfSpace() diskFullError {
+	if o.FreeSpace == nil {
+		return ""
+	}
+	free, dir, err := o.FreeSpace()
+	if err != nil || free >= minFreeSpace {
+		return ""
+	}
+	return diskFullError(fmt.Sprintf("%s left in %s: free some space, set TMPDIR to a larger disk, or give the topics a retention.ms",
+		humanize.ShortBytes(free), dir))
 }
 
 // withEndRun returns a context that opts.endRun cancels, so that the run ends as quickly as after an interrupt.

@@ -67,3 +67,21 @@ func TestAFullDiskEndsTheRun(t *testing.T) {
 		})
 	}
 }
+
+func TestABrokerThatExitsOnAFullDiskIsExplained(t *testing.T) {
+	t.Parallel()
+	for free, full := range map[int64]bool{0: true, 1 << 30: false} {
+		p := scripted(t, `produce("t"), rate = 10, duration = "10s"`, plan.Defaults{})
+		bubble(t, func(t *testing.T) {
+			dead := make(chan struct{})
+			time.AfterFunc(3*time.Second, func() { close(dead) })
+			res := Run(t.Context(), p, options(fake(t), Options{
+				Dead: dead, FreeSpace: func() (int64, string, error) { return free, "/data", nil },
+			}))
+			expect(t, res, plan.ExitUnreachable)
+			if reasons := fmt.Sprint(res.Verdict.Reasons); strings.Contains(reasons, "disk is full") != full {
+				t.Errorf("with %d bytes free, the reasons are %s", free, reasons)
+			}
+		})
+	}
+}

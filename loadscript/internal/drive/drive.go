@@ -48,6 +48,12 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 		}
 		res.Verdict.Reasons = append(res.Verdict.Reasons, reasons...)
 	}
+	// Apache Kafka exits on a full disk, which can end the run before checkDisk does.
+	if died(opts.Dead) && diskFull(running) == "" {
+		if full := opts.lackOfSpace(); full != "" {
+			res.Verdict.Reasons = append(res.Verdict.Reasons, "the brokers' disk is full: "+string(full))
+		}
+	}
 	res.Interrupted = ctx.Err() != nil
 	res.ElapsedNs = int64(time.Since(begun))
 	evaluate.Finish(res, code)
