@@ -76,7 +76,7 @@ func (c *Client) explain(what string, err error) error {
 	if !client.ConnectionFailed(err) || errors.Is(err, context.Canceled) {
 		return explained
 	}
-	wrong := c.misadvertised(context.Background())
+	wrong := c.misadvertised()
 	if wrong == nil {
 		return explained
 	}
@@ -87,11 +87,11 @@ func (c *Client) explain(what string, err error) error {
 }
 
 // misadvertised returns the first advertised address that fails, or nil. Options.Dial uses no such address.
-func (c *Client) misadvertised(ctx context.Context) *client.AdvertisedError {
+func (c *Client) misadvertised() *client.AdvertisedError {
 	if c.o.Dial != nil {
 		return nil
 	}
-	wrong, _ := errors.AsType[*client.AdvertisedError](client.CheckAdvertised(ctx, c.o.Brokers, c.opts...))
+	wrong, _ := errors.AsType[*client.AdvertisedError](client.CheckAdvertised(context.Background(), c.o.Brokers, c.opts...))
 	return wrong
 }
 

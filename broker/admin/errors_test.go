@@ -96,3 +96,19 @@ func TestOverviewNoticesAnotherCluster(t *testing.T) {
 		t.Errorf("%v: %s", err, said)
 	}
 }
+
+func TestOverviewBlamesNoBootstrapAddress(t *testing.T) {
+	testenv.RealTime(t)
+	t.Parallel()
+	down := standins.HTTP(t)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ListenFn(standins.SecondAt(t, down)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	o, err := connect(t, Options{Brokers: cluster.ListenAddrs()}).Overview(t.Context())
+	said := strings.Join(o.Remarks, " ")
+	if err != nil || !strings.Contains(said, "did not respond at "+down) || strings.Contains(said, "advertised.listeners") {
+		t.Errorf("%v: %s", err, said)
+	}
+}

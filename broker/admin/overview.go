@@ -89,11 +89,8 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(reported.full, fmt.Sprint(id)) && !reported.isSilent(id)
 	})
 	o.Remarks, o.Notices = found.warnings(&o), found.problems.notices()
-	if len(reported.silent) == 0 {
-		return o, nil
-	}
-	if wrong := c.misadvertised(ctx); wrong != nil {
-		text := wrong.Error()
+	if reported.misadvertised != nil {
+		text := reported.misadvertised.Error()
 		o.Remarks = append(o.Remarks, strings.ToUpper(text[:1])+text[1:]+".")
 	}
 	return o, nil

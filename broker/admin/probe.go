@@ -7,10 +7,12 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -112,7 +114,8 @@ type probeResult struct {
 	silent []Node   // brokers that did not respond
 	full   nameList // brokers with a full disk
 
-	problems brokerProblems
+	problems      brokerProblems
+	misadvertised *client.AdvertisedError // the first silent broker whose address the user has not given too
 }
 
 // probeBrokers asks each live broker for its metadata, and fills in its disk usage and cordon in nodes. Only a leader
@@ -127,24 +130,25 @@ func probeBrokers(ctx context.Context, c *Client, cluster string, nodes []Node, 
 	for _, b := range live {
 		addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 	}
-	client, err := kgo.NewClient(append(slices.Clone(c.opts), kgo.SeedBrokers(addresses...))...)
+	direct, err := kgo.NewClient(append(slices.Clone(c.opts), kgo.SeedBrokers(addresses...))...)
 	if err != nil {
 		return h, c.explain("probe the brokers", err)
 	}
-	defer client.Close()
+	defer direct.Close()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	reported, disks := make([]kmsg.Response, len(live)), make([]diskReport, len(live))
-	problems := make([][]problem.Problem, len(live))
+	problems, failures := make([][]problem.Problem, len(live)), make([]error, len(live))
 	var wg sync.WaitGroup
-	for i, b := range client.SeedBrokers() {
+	for i, b := range direct.SeedBrokers() {
 		wg.Go(func() {
-			if reported[i], _ = b.Request(ctx, kmsg.NewPtrMetadataRequest()); reported[i] != nil { // else it does not respond
+			reported[i], failures[i] = b.Request(ctx, kmsg.NewPtrMetadataRequest())
+			if failures[i] == nil {
 				disks[i], _ = describeDisk(ctx, b, noReplicas)
 				problems[i] = describeProblems(ctx, b, live[i].ID)
 			}
 			if ctx.Err() != nil { // or a broker that could not report its problems would seem healthy
-				reported[i] = nil
+				failures[i] = fmt.Errorf("no response within %v", probeTimeout)
 			}
 		})
 	}
@@ -153,9 +157,16 @@ func probeBrokers(ctx context.Context, c *Client, cluster string, nodes []Node, 
 	h.problems = brokerProblems{}
 	for i, b := range live {
 		h.problems[b.ID] = problems[i]
-		m, ok := reported[i].(*kmsg.MetadataResponse)
-		if !ok || deref(m.ClusterID, cluster) != cluster { // A wrong advertised address may lead to another cluster.
+		m, _ := reported[i].(*kmsg.MetadataResponse)
+		if failures[i] == nil && deref(m.ClusterID, cluster) != cluster {
+			failures[i] = client.OtherCluster(*m.ClusterID, cluster)
+		}
+		if failures[i] != nil {
 			h.silent = append(h.silent, b)
+			if h.misadvertised == nil && c.o.Dial == nil && !slices.Contains(c.o.Brokers, addresses[i]) {
+				h.misadvertised = &client.AdvertisedError{Bootstrap: strings.Join(c.o.Brokers, ","), Advertised: addresses[i],
+					Broker: b.ID, Cause: failures[i]}
+			}
 			continue
 		}
 		n := &nodes[slices.Index(nodes, b)]

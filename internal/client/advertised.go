@@ -22,6 +22,7 @@ type AdvertisedError struct {
 	Bootstrap, Advertised string
 	Broker                int32
 	Cause                 error
+	OthersWork            bool // Another advertised address answers, so this broker may only be down.
 }
 
 func (e *AdvertisedError) Error() string {
@@ -30,30 +31,47 @@ func (e *AdvertisedError) Error() string {
 		e.Bootstrap, e.Broker, e.Advertised, e.Cause)
 }
 
-// CheckAdvertised connects to each address that a cluster advertises, with a client's options. It returns an
-// *AdvertisedError for the first that fails, and another error if no bootstrap address answers.
+// CheckAdvertised connects to the addresses that a cluster advertises, with a client's options. It returns an
+// *AdvertisedError for the first that fails, and another error if no bootstrap address answers. It skips the bootstrap
+// addresses themselves: the user has chosen those too, so a broker that fails at one is down, not misconfigured.
 func CheckAdvertised(ctx context.Context, bootstrap []string, opts ...kgo.Opt) error {
-	seeds := probeAll(ctx, bootstrap, opts)
-	i := slices.IndexFunc(seeds, func(p probe) bool { return p.err == nil })
+	seeds := probeAll(ctx, bootstrap, opts, true)
+	i := slices.IndexFunc(seeds, probe.answered)
 	if i < 0 {
 		return errors.New("no bootstrap address answers a Metadata request")
 	}
 	seed := seeds[i]
 
 	var advertised []string
+	var ids []int32
+	someWork := false
 	for _, b := range seed.brokers {
-		advertised = append(advertised, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-	}
-	for j, p := range probeAll(ctx, advertised, opts) {
-		if p.err == nil && p.cluster != seed.cluster {
-			p.err = fmt.Errorf("it belongs to the cluster %s, not to %s", p.cluster, seed.cluster)
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		someWork = someWork || address == bootstrap[i]
+		if !slices.Contains(bootstrap, address) {
+			advertised, ids = append(advertised, address), append(ids, b.NodeID)
 		}
+	}
+
+	probes := probeAll(ctx, advertised, opts, false)
+	for j, p := range probes {
+		if p.answered() && p.cluster != seed.cluster {
+			probes[j].err = OtherCluster(p.cluster, seed.cluster)
+		}
+	}
+	someWork = someWork || slices.ContainsFunc(probes, probe.answered)
+	for j, p := range probes {
 		// A probe that the caller has cancelled says nothing about the address.
 		if p.err != nil && ctx.Err() == nil {
-			return &AdvertisedError{Bootstrap: bootstrap[i], Advertised: advertised[j], Broker: seed.brokers[j].NodeID, Cause: p.err}
+			return &AdvertisedError{Bootstrap: bootstrap[i], Advertised: advertised[j], Broker: ids[j], Cause: p.err, OthersWork: someWork}
 		}
 	}
 	return ctx.Err()
+}
+
+// OtherCluster returns the AdvertisedError.Cause for an address that leads to a broker with another cluster ID.
+func OtherCluster(found, want string) error {
+	return fmt.Errorf("it belongs to the cluster %s, not to %s", found, want)
 }
 
 // probe is what one address says about its cluster.
@@ -63,13 +81,21 @@ type probe struct {
 	err     error
 }
 
-func probeAll(ctx context.Context, addresses []string, opts []kgo.Opt) []probe {
+func (p probe) answered() bool { return p.err == nil }
+
+// probeAll probes the addresses concurrently. With oneSuffices, the first answer cancels the other probes.
+func probeAll(ctx context.Context, addresses []string, opts []kgo.Opt, oneSuffices bool) []probe {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	all := make([]probe, len(addresses))
 	var wg sync.WaitGroup
 	for i, address := range addresses {
-		wg.Go(func() { all[i] = probeOne(ctx, address, opts) })
+		wg.Go(func() {
+			all[i] = probeOne(ctx, address, opts)
+			if oneSuffices && all[i].answered() {
+				cancel()
+			}
+		})
 	}
 	wg.Wait()
 	return all

@@ -55,3 +55,17 @@ func TestCheckAdvertisedBlamesNoCorrectAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckAdvertisedWithABrokerDown(t *testing.T) {
+	testenv.RealTime(t)
+	t.Parallel()
+	down := standins.HTTP(t)
+	up := startCluster(t, kfake.NumBrokers(2), kfake.ListenFn(standins.SecondAt(t, down)))[0]
+	if err := CheckAdvertised(t.Context(), []string{down, up}); err != nil {
+		t.Errorf("the user has given its address too: %v", err)
+	}
+	wrong, ok := errors.AsType[*AdvertisedError](CheckAdvertised(t.Context(), []string{up}))
+	if !ok || wrong.Advertised != down || !wrong.OthersWork {
+		t.Errorf("only the metadata has its address: %+v", wrong)
+	}
+}

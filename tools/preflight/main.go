@@ -150,10 +150,15 @@ func parse(args []string, notes io.Writer) (o checks.Options, s client.Security,
 // advertised checks the addresses to which the brokers send their clients. It has no result if no broker gives its metadata,
 // as on a SASL listener.
 func advertised(ctx context.Context, brokers []string, s client.Security) []checks.Result {
-	r := checks.Result{Condition: "advertised addresses", Required: "all answer", Current: "all answer", Severity: checks.Stop, Passed: true}
+	const want = "answer, or are in --brokers"
+	r := checks.Result{Condition: "advertised addresses", Required: want, Current: want, Severity: checks.Stop, Passed: true}
 	err := client.CheckAdvertised(ctx, brokers, s.Opts()...)
 	if wrong, ok := errors.AsType[*client.AdvertisedError](err); ok {
 		r.Passed, r.Current, r.Do = false, wrong.Advertised+" fails", wrong.Error()
+		// A broker that has just failed stays in the metadata until the controller fences it.
+		if wrong.OthersWork {
+			r.Severity = checks.Warning
+		}
 	} else if err != nil {
 		return nil
 	}

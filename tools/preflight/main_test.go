@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/tools/standins"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -191,5 +192,18 @@ func TestWrongAdvertisedAddressIsFatal(t *testing.T) {
 		if code != exitFailure || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, want %q in %s", code, want, out)
 		}
+	}
+}
+
+func TestOneBrokerDownIsAWarning(t *testing.T) {
+	testenv.RealTime(t)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ListenFn(standins.SecondAt(t, standins.HTTP(t))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	results := advertised(t.Context(), cluster.ListenAddrs()[:1], client.Security{})
+	if len(results) != 1 || results[0].Passed || checks.Fatal(results) {
+		t.Errorf("%+v", results)
 	}
 }

@@ -48,6 +48,20 @@ func Misadvertised(t *testing.T, advertised string) (bootstrap string, listen fu
 	return l.Addr().String(), func(string, string) (net.Listener, error) { return misadvertised{l, claimed}, nil }
 }
 
+// SecondAt returns a function for kfake.ListenFn that makes the second broker advertise another address.
+func SecondAt(t *testing.T, advertised string) func(network, address string) (net.Listener, error) {
+	t.Helper()
+	_, second := Misadvertised(t, advertised)
+	calls := 0
+	return func(network, address string) (net.Listener, error) {
+		calls++
+		if calls == 2 {
+			return second(network, address)
+		}
+		return net.Listen(network, address)
+	}
+}
+
 type misadvertised struct {
 	net.Listener
 	claimed net.Addr
