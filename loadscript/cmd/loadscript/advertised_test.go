@@ -36,4 +36,10 @@ func TestWrongAdvertisedAddressIsNamed(t *testing.T) {
 			}
 		}
 	}
+
+	var out strings.Builder
+	execute(t.Context(), []string{"plan", filepath.Join(testenv.Root(), "scripts", "sizing.star"), "--brokers", bootstrap}, &out, &out)
+	if said := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(said, "advertises "+advertised) {
+		t.Errorf("plan does not name %s: %s", advertised, said)
+	}
 }

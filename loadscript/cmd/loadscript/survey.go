@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -25,10 +26,17 @@ func survey(ctx context.Context, w io.Writer, l *loaded, security client.Securit
 	at := strings.Join(l.brokers, ",")
 	switch {
 	case err != nil:
-		err = kclient.Config{Brokers: l.brokers, Security: security}.Diagnose(ctx, err)
 		notes = []string{fmt.Sprintf("could not check which topics and groups are in use: %v", err)}
 	case len(notes) == 0:
 		notes = []string{"none of the plan's topics and groups is in use"}
+	}
+
+	// The survey also succeeds if only the bootstrap address answers, but a run does not.
+	opts := kclient.Config{Brokers: l.brokers, Security: security}.Opts("plan")
+	if err == nil || errors.Is(err, kclient.ErrUnreachable) || client.ConnectionFailed(err) {
+		if wrong, ok := errors.AsType[*client.AdvertisedError](client.CheckAdvertised(ctx, l.brokers, opts...)); ok {
+			notes = append(notes, wrong.Error())
+		}
 	}
 	_, err = io.WriteString(w, report.WrapLines("\non "+at+"\n  "+strings.Join(notes, "\n  ")+"\n", columns.Of(w)))
 	return err
