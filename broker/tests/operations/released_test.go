@@ -14,7 +14,7 @@ import (
 // checkpoint.
 func TestDirectoryOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"0.6", "0.7"} {
+	for _, version := range []string{"0.6", "0.7", lastRelease()} {
 		t.Run(version, func(t *testing.T) { opensWhole(t, version) })
 	}
 }
