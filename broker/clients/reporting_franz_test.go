@@ -45,6 +45,9 @@ func (f *franzDriver) client(name string, options ...kgo.Opt) *kgo.Client {
 func (f *franzDriver) reportError(name string, err error) {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		f.r.report("error", name, code.Message, err)
+	} else if errors.As(err, new(*kgo.ErrDataLoss)) {
+		// The exceptions that allow "other" for a closed connection must not allow a truncation.
+		f.r.report("error", name, "truncation", err)
 	} else if err != nil {
 		f.r.report("error", name, "other", err)
 	}
