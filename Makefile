@@ -37,7 +37,7 @@ help-all: ## list all targets
 		END {for (i = 0; i < n; i++) printf "%s%s\n%s", i ? "\n" : "", order[i], list[order[i]]}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight; with io_uring
+build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight
 	@echo 'building the programs in bin/; the first build takes a few minutes'
 	@$(PROGRESS) compiling $(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
 
@@ -146,8 +146,14 @@ test-portable: ## compile for macOS, and make test for the engine and the broker
 	$(TESTED) -tags portable $(TEST) $(or $(PACKAGES),./engine/... ./broker/...)
 
 .PHONY: test-uring
-test-uring: ## make test for the engine and its io_uring backend
+test-uring: test-plain ## make test for the engine and its io_uring backend, and make test-plain
 	$(MAKE) test FULL=1 PACKAGES='./engine ./engine/internal/uring'
+
+# Without the tag, x/sys maps the ring in place of giouring. No other code differs.
+.PHONY: test-plain
+test-plain: ## test the io_uring backend as go install builds it, without the tag and the linker flag
+	$(GO) test -tags= -ldflags= $(TEST) ./engine/internal/uring
+	$(GO) test -tags=e2e -ldflags= $(TEST) -run '^TestFlush$$/ext4/^uring-(linked|shared)$$' ./engine/proof
 
 # Test binaries write profiles. The programs that they start write counters to GOCOVERDIR, which -exec sets because go
 # test would point it at a temporary directory.

@@ -42,7 +42,7 @@ jobs:
       - run: make test FULL=1
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
-      - run: sudo -E env "PATH=$PATH" make test-e2e test-peers
+      - run: sudo -E env "PATH=$PATH" make test-e2e test-plain test-peers
 
   race:
     runs-on: ubuntu-24.04

@@ -19,8 +19,8 @@ func removedFlush(name, strategy, file, old, new string) plan {
 var flushes = []plan{
 	removedFlush("lone-frame", "uring-shared", "internal/uring/ring.go", ">>32), rwfDsync)", ">>32), 0)"),
 	removedFlush("lone-frame-on-the-ring", "uring-linked", "internal/uring/alone.go", "r.async = true", "r.async, r.durable = true, false"),
-	removedFlush("RWF_DSYNC", "uring-linked", "internal/uring/ring.go", "sqe.OpcodeFlags = rwfDsync", "sqe.OpcodeFlags = 0"),
-	removedFlush("link", "uring-linked", "internal/uring/ring.go", "sqe.Flags = giouring.SqeIOLink", "sqe.Flags = 0"),
+	removedFlush("RWF_DSYNC", "uring-linked", "internal/uring/ring.go", "e.OpcodeFlags = rwfDsync", "e.OpcodeFlags = 0"),
+	removedFlush("link", "uring-linked", "internal/uring/ring.go", "e.Flags = sqeLink", "e.Flags = 0"),
 	removedFlush("linked-sync", "uring-linked", "internal/uring/commit.go", "if op.Durable && op.Extends {",
 		"if op.Durable = op.Durable && !op.Extends; false {"),
 	removedFlush("shared-sync", "uring-shared", "place.go", "if !s.write.Durable {", "if false {"),

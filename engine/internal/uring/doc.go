@@ -1,7 +1,6 @@
 // Package uring is a disk.FS on io_uring, for reads and for the committer's writes and syncs. The syncs of a batch, and
-// the reads of StartRead, wait in a ring instead of in one thread each. It is the only package that imports giouring,
-// behind the build tag iouring (with -ldflags=-checklinkname=0, which giouring needs since Go 1.23). Without the tag it
-// still compiles, and Open returns an error.
+// the reads of StartRead, wait in a ring instead of in one thread each. On other systems than Linux, Open returns
+// an error.
 //
 //	f, err := uring.Open(disk.OS{}, 256)
 //	f.OnFailure(func(err error) { log.Warn("io_uring failed; falling back to system calls", "err", err) })
@@ -25,7 +24,12 @@
 //	stream.go StartRead: a ring whose one thread submits, reaps and runs the callbacks
 //	file.go   the files of FS
 //	slots.go  the slot table and the handling of completions; pure
-//	ring.go   the kernel's ring behind the queue interface; the only file that uses giouring
+//	ring.go   the kernel's ring behind the queue interface: its requests and system calls
+//	shared_*  the two queues in the memory that the ring shares with the kernel
+//
+// Only the shared queues have two implementations. With the build tag iouring, which make build and the releases set,
+// giouring maps them. It links only with -ldflags=-checklinkname=0, which an importer cannot be asked to pass, so every
+// other build maps them with x/sys.
 //
 // # Buffers
 //
@@ -40,7 +44,7 @@
 //	U2  user_data is a slot and a generation, which changes with every submission, so a completion is accepted once.
 //	U3  Requests in flight never exceed the slots or the SQ entries, so neither queue overflows.
 //	U4  Only completions carry results. A system call's result says only how many SQEs were consumed.
-//	U5  Every byte of an SQE is cleared before it is prepared (giouring keeps the previous rw_flags).
+//	U5  Every byte of an SQE is cleared before it is prepared, so no request inherits the flags of an earlier one.
 //	U6  A failed read is retried with File.ReadAt, whose result is returned. A failed write or sync is final
 //	    (disk.D3).
 //	U7  Nothing is submitted to a failed ring. Requests in flight are awaited, and all others use system calls. If

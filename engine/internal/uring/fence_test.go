@@ -1,4 +1,4 @@
-//go:build iouring && linux && !portable
+//go:build linux && !portable
 
 package uring
 

@@ -45,7 +45,7 @@ type completion struct {
 	res int32
 }
 
-// queue is the interface to a ring: giouring's (ring.go), or an in-memory one in tests.
+// queue is the interface to a ring: the kernel's (ring.go), or an in-memory one in tests.
 type queue interface {
 	// push prepares a request; false when the submission queue is full. Under FS.mu.
 	push(r request) bool
@@ -104,8 +104,8 @@ var (
 	_ disk.Mapper      = (*FS)(nil)
 )
 
-// Open wraps inner with a ring of 1 to MaxEntries entries. The caller must Close it. It fails if the program was built
-// without io_uring or the kernel refuses a ring (a sandbox, sysctl kernel.io_uring_disabled, no memory).
+// Open wraps inner with a ring of 1 to MaxEntries entries. The caller must Close it. It fails if the system is not
+// Linux, or the kernel refuses a ring (a sandbox, sysctl kernel.io_uring_disabled, no memory).
 func Open(inner disk.FS, entries int) (*FS, error) {
 	if entries < 1 || entries > MaxEntries {
 		return nil, fmt.Errorf("io_uring: %d entries: must be 1 to %d", entries, MaxEntries)

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -160,12 +159,6 @@ func TestOpen(t *testing.T) {
 	perr := Probe()
 	if (err == nil) != (perr == nil) {
 		t.Fatalf("Open: %v, Probe: %v", err, perr)
-	}
-	if !Built {
-		if err == nil || !strings.Contains(err.Error(), "iouring") {
-			t.Fatalf("without the tag: %v", err)
-		}
-		return
 	}
 	if err != nil {
 		t.Skipf("this kernel or sandbox grants no ring: %v", err)

@@ -1,4 +1,4 @@
-//go:build iouring && linux && !portable
+//go:build linux && !portable
 
 package uring
 
@@ -12,36 +12,46 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/pawelgaczynski/giouring"
 	"golang.org/x/sys/unix"
 )
 
-// Built reports whether the program was built with io_uring.
-const Built = true
+// The constants of <linux/io_uring.h>, which x/sys lacks.
+const (
+	setupCoopTaskrun = 1 << 8
 
-// ring implements queue with giouring. It uses only setup and exit, the plain enter and register calls, SQE fetch, publish,
-// submit, CQ peek and advance, and the preparation of reads, writes and fsyncs. The rest of giouring is unsafe: it keeps
-// stale SQE flags, passes 8-byte values where the kernel reads 4, drops errors, and passes addresses of movable stack
-// memory.
+	opWritev = 2
+	opFsync  = 3
+	opRead   = 22
+
+	sqeLink       = 1 << 2
+	sqeAsync      = 1 << 4
+	fsyncDatasync = 1
+
+	enterGetEvents = 1 << 0
+	enterExtArg    = 1 << 3
+
+	registerFiles      = 2
+	registerMaxWorkers = 19
+)
+
+// ring implements queue with the kernel's io_uring.
 type ring struct {
-	g    *giouring.Ring
-	cqes [64]*giouring.CompletionQueueEvent // scratch space for reap
+	*sharedQueues
 
 	// poll is a second descriptor of the ring in the runtime's poller: the reaper parks there like on a socket, without
 	// a thread.
 	poll    *os.File
 	raw     syscall.RawConn
-	ready   func(uintptr) bool // reports completions; created once, so that wait does not allocate
+	hasWork func(uintptr) bool // reports completions; created once, so that wait does not allocate
 	stopped atomic.Bool
 
 	rawWait [2]int64 // submitRaw's __kernel_timespec. It is passed by an address in an integer, so it cannot be on a stack.
 }
 
 func openQueue(entries int) (queue, error) {
-	g := giouring.NewRing()
-	err := g.QueueInit(uint32(entries), giouring.SetupCoopTaskrun)
+	s, err := setUp(uint32(entries), setupCoopTaskrun)
 	if errors.Is(err, syscall.EINVAL) { // before Linux 5.19
-		err = g.QueueInit(uint32(entries), 0)
+		s, err = setUp(uint32(entries), 0)
 	}
 	switch {
 	case errors.Is(err, syscall.ENOSYS), errors.Is(err, syscall.EPERM):
@@ -49,37 +59,48 @@ func openQueue(entries int) (queue, error) {
 	case err != nil:
 		return nil, fmt.Errorf("io_uring_setup: %w", err)
 	}
-	if _, err := g.Enter(0, 0, 0, nil); err != nil { // a seccomp filter may allow only the setup
-		g.QueueExit()
+
+	r := &ring{sharedQueues: s, hasWork: func(uintptr) bool { return s.ready() > 0 }}
+	if _, err := r.enter(0, 0, 0); err != nil { // a seccomp filter may allow only the setup
+		s.exit()
 		return nil, fmt.Errorf("io_uring_enter: %w", err)
 	}
-	r := &ring{g: g, ready: func(uintptr) bool { return g.CQReady() > 0 }}
 	if err := r.openPoll(); err != nil {
-		g.QueueExit()
+		s.exit()
 		return nil, fmt.Errorf("io_uring in the poller: %w", err)
 	}
 	return r, nil
 }
 
-func (r *ring) allowWorkers(n int) {
-	limits := [2]uint32{uint32(max(n, 4*runtime.NumCPU())), 0} // for files; 0 keeps the one for sockets
-	_, _ = r.g.Register(r.g.RingFd(), giouring.RegisterIOWQMaxWorkers, unsafe.Pointer(&limits), uint32(len(limits)))
+// enter is io_uring_enter(2). It returns how many SQEs the kernel has consumed.
+func (r *ring) enter(submit, complete, flags uint32) (int, error) {
+	n, _, errno := unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(submit), uintptr(complete), uintptr(flags), 0, 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
 }
 
-// hold registers the file. The kernel releases registered files only when it frees the ring, after its last request.
-func (r *ring) hold(fd int) error {
-	const sysRegister = 427 // io_uring_register(2) on every architecture; giouring's wrapper passes 8-byte descriptors
-	files := [1]int32{int32(fd)}
-	_, _, errno := syscall.Syscall6(sysRegister, uintptr(r.g.RingFd()), uintptr(giouring.RegisterFiles),
-		uintptr(unsafe.Pointer(&files)), uintptr(len(files)), 0, 0)
+// register is io_uring_register(2), for the operations that take 32-bit values.
+func (r *ring) register(op uintptr, values ...int32) error {
+	_, _, errno := unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(r.fd), op, uintptr(unsafe.Pointer(&values[0])),
+		uintptr(len(values)), 0, 0)
 	if errno != 0 {
 		return os.NewSyscallError("io_uring_register", errno)
 	}
 	return nil
 }
 
+func (r *ring) allowWorkers(n int) {
+	// The first limit is for files, and 0 keeps the one for sockets. An older kernel refuses, and keeps its default.
+	_ = r.register(registerMaxWorkers, int32(max(n, 4*runtime.NumCPU())), 0)
+}
+
+// hold registers the file. The kernel releases registered files only when it frees the ring, after its last request.
+func (r *ring) hold(fd int) error { return r.register(registerFiles, int32(fd)) }
+
 func (r *ring) openPoll() error {
-	fd, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(r.g.RingFd()), syscall.F_DUPFD_CLOEXEC, 0)
+	fd, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(r.fd), syscall.F_DUPFD_CLOEXEC, 0)
 	if errno != 0 {
 		return errno
 	}
@@ -99,11 +120,11 @@ func (r *ring) openPoll() error {
 }
 
 func (r *ring) push(q request) bool {
-	sqe := r.g.GetSQE()
-	if sqe == nil {
+	e := r.next()
+	if e == nil {
 		return false
 	}
-	prepare(sqe, q)
+	prepare(e, q)
 	return true
 }
 
@@ -111,46 +132,37 @@ const rwfDsync = 2 // RWF_DSYNC
 
 // prepare fills an SQE. The caller keeps q.buf referenced (U1), because the collector does not see the address in an
 // SQE.
-func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
-	*sqe = giouring.SubmissionQueueEntry{} // U5
+func prepare(e *sqe, q request) {
+	*e = sqe{Fd: int32(q.fd), Off: uint64(q.off), UserData: q.tag} // U5
 	switch {
 	case q.buf != nil:
-		sqe.PrepareRead(q.fd, uintptr(unsafe.Pointer(unsafe.SliceData(q.buf))), uint32(len(q.buf)), uint64(q.off))
+		e.OpCode, e.Addr, e.Len = opRead, address(q.buf), uint32(len(q.buf))
 	case q.vec != nil:
-		sqe.PrepareWritev(q.fd, uintptr(unsafe.Pointer(unsafe.SliceData(q.vec))), uint32(len(q.vec)), uint64(q.off))
+		e.OpCode, e.Addr, e.Len = opWritev, address(q.vec), uint32(len(q.vec))
 		if q.durable {
-			sqe.OpcodeFlags = rwfDsync
+			e.OpcodeFlags = rwfDsync
 		}
 	default:
-		sqe.PrepareFsync(q.fd, giouring.FsyncDatasync)
-		sqe.Off, sqe.Len = uint64(q.off), uint32(q.length)
+		e.OpCode, e.OpcodeFlags, e.Len = opFsync, fsyncDatasync, uint32(q.length)
 	}
 	if q.linked {
-		sqe.Flags = giouring.SqeIOLink
+		e.Flags = sqeLink
 	}
 	if q.async {
-		sqe.Flags |= giouring.SqeAsync
+		e.Flags |= sqeAsync
 	}
-	sqe.UserData = q.tag
 }
 
-func (r *ring) submit() (int, error) {
-	n, err := r.g.Submit()
-	return int(n), err
-}
+func address[T any](s []T) uint64 { return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(s)))) }
 
-// publish makes the prepared SQEs visible to the kernel, and returns how many it has yet to consume. giouring exports
-// this only together with an ordinary system call.
-//
-//go:linkname publish github.com/pawelgaczynski/giouring.(*Ring).internalFlushSQ
-func publish(*giouring.Ring) uint32
+func (r *ring) submit() (int, error) { return r.enter(r.publish(), 0, 0) }
 
 func (r *ring) submitRaw() (int, error) {
 	r.rawWait = [2]int64{0, int64(maxRawWait)}
 	arg := [3]uint64{2: uint64(uintptr(unsafe.Pointer(&r.rawWait)))} // io_uring_getevents_arg without a signal mask
-	pending := uintptr(publish(r.g))
-	n, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.g.RingFd()), pending, pending,
-		uintptr(giouring.EnterGetEvents|giouring.EnterExtArg), uintptr(unsafe.Pointer(&arg)), unsafe.Sizeof(arg))
+	pending := uintptr(r.publish())
+	n, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), pending, pending,
+		enterGetEvents|enterExtArg, uintptr(unsafe.Pointer(&arg)), unsafe.Sizeof(arg))
 	if errno != 0 { // Once a request is consumed, the kernel reports neither a timeout nor a signal.
 		return 0, errno
 	}
@@ -164,7 +176,7 @@ func (*ring) processTime() time.Duration {
 }
 
 func (r *ring) wait() error {
-	err := r.raw.Read(r.ready)
+	err := r.raw.Read(r.hasWork)
 	if err != nil && r.stopped.Load() {
 		return errStopped
 	}
@@ -172,7 +184,7 @@ func (r *ring) wait() error {
 }
 
 func (r *ring) waitFor(n int) error {
-	if _, err := r.g.Enter(0, uint32(n), giouring.EnterGetEvents, nil); !errors.Is(err, syscall.EINTR) {
+	if _, err := r.enter(0, uint32(n), enterGetEvents); !errors.Is(err, syscall.EINTR) {
 		return err
 	}
 	return nil
@@ -190,15 +202,6 @@ func (*ring) writeNow(q request) int32 {
 	return -int32(errno)
 }
 
-func (r *ring) reap(c []completion) int {
-	n := r.g.PeekBatchCQE(r.cqes[:min(len(c), len(r.cqes))])
-	for i := range n {
-		c[i] = completion{tag: r.cqes[i].UserData, res: r.cqes[i].Res}
-	}
-	r.g.CQAdvance(n) // only now may the kernel write there again
-	return int(n)
-}
-
 func (r *ring) deadline(t time.Time) { _ = r.poll.SetReadDeadline(t) } // fails only after stop, when there is no waiter
 
 func (r *ring) stop() {
@@ -206,5 +209,3 @@ func (r *ring) stop() {
 		_ = r.poll.Close() // wakes the reaper
 	}
 }
-
-func (r *ring) exit() { r.g.QueueExit() }

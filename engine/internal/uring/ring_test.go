@@ -1,4 +1,4 @@
-//go:build iouring && linux && !portable
+//go:build linux && !portable
 
 package uring
 
@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 	"unsafe"
-
-	"github.com/pawelgaczynski/giouring"
 
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -33,7 +31,7 @@ func init() {
 func TestSQEIsCleared(t *testing.T) {
 	buf := make([]byte, 10)
 	for _, r := range []request{{fd: 3, tag: 9}, {fd: 3, buf: buf, off: 77, tag: 9}} {
-		var fresh, dirty giouring.SubmissionQueueEntry
+		var fresh, dirty sqe
 		for i := range unsafe.Sizeof(dirty) {
 			*(*byte)(unsafe.Add(unsafe.Pointer(&dirty), i)) = 0xff
 		}
@@ -42,12 +40,6 @@ func TestSQEIsCleared(t *testing.T) {
 		if !reflect.DeepEqual(fresh, dirty) {
 			t.Errorf("prepared over an old entry:\n%+v\nover a clear one:\n%+v", dirty, fresh)
 		}
-	}
-	var sqe giouring.SubmissionQueueEntry // the reason for U5: giouring leaves the fsync's flags in the read
-	sqe.PrepareFsync(3, giouring.FsyncDatasync)
-	sqe.PrepareRead(3, 0, 10, 0)
-	if sqe.OpcodeFlags == 0 {
-		t.Log("giouring clears rw_flags now: U5 may go")
 	}
 }
 
