@@ -56,6 +56,9 @@ type queue interface {
 	wait() error
 	// waitFor blocks the thread until there are n completions, and may return early. It ignores deadline and stop.
 	waitFor(n int) error
+	// idle blocks the thread until there is a completion, and may return early. Unlike waitFor, it does not count as
+	// waiting for I/O.
+	idle() error
 	// submitRaw is submit and a wait of at most maxRawWait for the completions, in a system call that bypasses the Go
 	// scheduler. The requests must be async. Error: EINVAL before Linux 5.11.
 	submitRaw() (int, error)

@@ -100,6 +100,8 @@ func (q *memQueue) wait() error {
 
 func (q *memQueue) waitFor(int) error { return q.wait() }
 
+func (q *memQueue) idle() error { return q.wait() }
+
 func (q *memQueue) writeNow(r request) int32 { return q.result(r) }
 
 func (q *memQueue) submitRaw() (int, error) { return q.submit() }

@@ -190,6 +190,13 @@ func (r *ring) waitFor(n int) error {
 	return nil
 }
 
+func (r *ring) idle() error {
+	if _, err := unix.Poll([]unix.PollFd{{Fd: int32(r.fd), Events: unix.POLLIN}}, -1); !errors.Is(err, syscall.EINTR) {
+		return err
+	}
+	return nil
+}
+
 func (*ring) writeNow(q request) int32 {
 	n, _, errno := unix.Syscall6(unix.SYS_PWRITEV2, uintptr(q.fd), uintptr(unsafe.Pointer(unsafe.SliceData(q.vec))),
 		uintptr(len(q.vec)), uintptr(q.off), uintptr(q.off>>32), rwfDsync) // a 64-bit kernel ignores the high half

@@ -125,7 +125,7 @@ func (x *stream) run() {
 	defer close(x.exited)
 	var all [streamEntries]completion
 	for x.submit(); x.inFlight > 0; x.submit() {
-		if err := x.q.waitFor(1); err != nil { // the kernel may still use the buffers, so poll until it has completed
+		if err := x.wait(); err != nil { // the kernel may still use the buffers, so poll until it has completed
 			x.fail(fmt.Errorf("wait: %w", err))
 			time.Sleep(time.Millisecond)
 		}
@@ -138,6 +138,15 @@ func (x *stream) run() {
 	}
 	x.q.exit()
 	_ = syscall.Close(x.pipe[0]) // read-only
+}
+
+// wait blocks until a request has completed. The kernel counts a wait in the ring as iowait and as I/O pressure whatever
+// the requests are, so the thread waits there only while it reads a file, and not for the pipe alone.
+func (x *stream) wait() error {
+	if x.inFlight == 1 && x.slots[0].op != nil {
+		return x.q.idle()
+	}
+	return x.q.waitFor(1)
 }
 
 // submit submits the pending reads that fit the ring. What a failed ring has not taken goes to system calls (U7).

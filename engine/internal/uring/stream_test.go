@@ -5,6 +5,7 @@ package uring
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math/rand/v2"
@@ -80,6 +81,33 @@ func TestStartRead(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// The kernel reports a thread that sleeps in io_uring_enter as waiting for I/O, so an idle one must sleep elsewhere.
+func TestIdleStreamDoesNotWaitInTheRing(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(name, make([]byte, 100), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	onKernel(t, func(t *testing.T, s *FS, _ *rand.Rand) {
+		f, err := s.Open(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		for range 3 { // each read must also wake the idle thread
+			thread := make(chan int)
+			s.StartRead(&disk.ReadOp{File: f, P: make([]byte, 100)}, func() { thread <- syscall.Gettid() })
+			state := fmt.Sprintf("/proc/self/task/%d/syscall", <-thread)
+			testenv.Eventually(t, "the stream's thread to sleep in ppoll", func() bool {
+				call, err := os.ReadFile(state)
+				if err != nil {
+					t.Skipf("this kernel does not show a thread's system call: %v", err)
+				}
+				return bytes.HasPrefix(call, fmt.Appendf(nil, "%d ", syscall.SYS_PPOLL))
+			})
+		}
+	})
 }
 
 // readAll starts all reads, and waits for them.
