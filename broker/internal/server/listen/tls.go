@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 // handshakeTimeout limits the TLS handshake.
@@ -19,7 +21,7 @@ const handshakeTimeout = 10 * time.Second
 
 // handshake switches the connection to TLS.
 func (c *conn) handshake() (*tls.ConnectionState, error) {
-	c.tlsSocket = &tlsSocket{Conn: c.nc}
+	c.tlsSocket = &tlsSocket{Conn: sockets.WithRawCalls(c.nc)}
 	t := tls.Server(c.tlsSocket, c.listener.TLS())
 	c.deadline(handshakeTimeout)
 	_ = c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) // an error shows at the next write
