@@ -28,7 +28,10 @@ func (s *supply) runFill(fail func(error)) {
 		if f == nil {
 			continue
 		}
+		began := time.Now()
 		written, err := f.writeChunk()
+		took := time.Since(began)
+
 		s.mu.Lock()
 		f.written, f.unsynced, s.filling = written, true, false
 		if isShortage(err) {
@@ -42,6 +45,18 @@ func (s *supply) runFill(fail func(error)) {
 			fail(err)
 			return
 		}
+
+		// The pacer's rate is in bytes, so it would not slow down for a slow disk, and it lets an idle broker use the whole
+		// disk, which others may share. A chunk's duration includes its wait behind commits, so this rest yields to both.
+		s.sleep(min(fillRest*took, fillPause))
+	}
+}
+
+// sleep returns after d, or when the supply is stopped.
+func (s *supply) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-s.stopped:
 	}
 }
 
@@ -57,10 +72,7 @@ func (s *supply) awaitUnwritten() bool {
 		if done || !s.busy() {
 			return !done
 		}
-		select {
-		case <-time.After(fillPause):
-		case <-s.stopped:
-		}
+		s.sleep(fillPause)
 	}
 }
 

@@ -201,6 +201,33 @@ func TestHeavyLoadPausesTheFillAndUsesEveryFile(t *testing.T) {
 	})
 }
 
+// Nothing is appended here, and there is no pacer, so only the duration of its own chunks can slow the fill down.
+func TestFillRestsInProportionToItsChunks(t *testing.T) {
+	for took, rest := range map[time.Duration]time.Duration{
+		time.Millisecond:      7 * time.Millisecond,
+		40 * time.Millisecond: 280 * time.Millisecond,
+		time.Minute:           fillPause, // one stall does not postpone the fill for long
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := newDisk(t)
+			f := newFilling(t, mem)
+			time.Sleep(took)
+			f.chunks(1)
+			time.Sleep(rest - time.Microsecond)
+			synctest.Wait()
+			if f.chunks(1) != 0 {
+				t.Errorf("after a chunk that took %v, the next began before %v", took, rest)
+			}
+			time.Sleep(time.Microsecond)
+			synctest.Wait()
+			if f.chunks(1) != 1 {
+				t.Errorf("after a chunk that took %v, the next had not begun after %v", took, rest)
+			}
+			f.closeAndReplay(mem)
+		})
+	}
+}
+
 func TestFillWaitsForALightLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := supply{o: Options{Pacer: pace.New(nil, nil)}}
@@ -222,9 +249,11 @@ func TestErrorsOfAFill(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFilling(t, newDisk(t))
 			f.permit <- cause
-			time.Sleep(retryDelay)
-			synctest.Wait()
-			f.chunks(100)
+			for range 2 { // A chunk that has waited for its permit is followed by a rest.
+				time.Sleep(max(retryDelay, fillPause))
+				synctest.Wait()
+				f.chunks(100)
+			}
 			if complete := f.r.c.files.hasWritten(0); complete != (want == nil) {
 				t.Errorf("after %v the file is complete: %t", cause, complete)
 			}

@@ -64,6 +64,8 @@ const flushProbes = 3
 // Zeros (fill.go).
 const (
 	fillChunk = 256 << 10
+	// After each chunk, the fill rests fillRest times as long as the chunk took, so it takes an eighth of the disk's time.
+	fillRest = 7
 	// A fill pauses for fillPause after a heavy group, and while more than maxFillLoad bytes are appended per second. Such
 	// a load needs the disk, and writes the files faster than the fill would.
 	fillPause   = time.Second
