@@ -132,8 +132,10 @@ func (c *conn) linger() {
 
 // closeNotify sends TLS close_notify, so that the client can tell a deliberate close from truncation.
 func (c *conn) closeNotify() {
-	if t, ok := c.stream.(*tls.Conn); ok {
-		_ = t.CloseWrite() // fails only if the client is gone
+	// After the last response, only key updates can be unsent. A client that does not read those gets no close_notify either.
+	if t, ok := c.stream.(*tls.Conn); ok && !c.tlsSocket.hasUnsent() {
+		_ = c.tlsSocket.resumeWaiting() // it has nothing to send
+		_ = t.CloseWrite()              // fails only if the client is gone
 	}
 }
 

@@ -13,7 +13,7 @@
 // the writer (Inliner).
 //
 // While the client keeps up, a request allocates no buffer and moves no runtime timer (sockets.ReadDeadline, sender.arm), and
-// without TLS its reads and writes bypass the scheduler (sockets.Recv).
+// its reads and writes bypass the scheduler (sockets.Recv). With TLS, only an inline response needs no timer.
 //
 // # Invariants
 //

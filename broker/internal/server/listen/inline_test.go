@@ -2,6 +2,7 @@ package listen
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -88,13 +89,34 @@ type inlineServer struct {
 func serveInline(t *testing.T) *inlineServer { return serveInlineFor(t, time.Hour) }
 
 func serveInlineFor(t *testing.T, wait time.Duration) *inlineServer {
+	return serveInlineWith(t, wait, nil)
+}
+
+// withAndWithoutTLS runs a test with a server and one client.
+func withAndWithoutTLS(t *testing.T, test func(*testing.T, *inlineServer, *client)) {
+	t.Run("plaintext", func(t *testing.T) {
+		s := serveInline(t)
+		test(t, s, connect(t, s.Server))
+	})
+	t.Run("TLS", func(t *testing.T) {
+		cert, trusting := selfSigned(t)
+		s := serveInlineWith(t, time.Hour, func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{cert}} })
+		c, err := dialTLS(t, s.Server, trusting)
+		if err != nil {
+			t.Fatal(err)
+		}
+		test(t, s, c)
+	})
+}
+
+func serveInlineWith(t *testing.T, wait time.Duration, secure func() *tls.Config) *inlineServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &inlineServer{t: t, dispatched: make(chan *inlined, 1000)}
-	s.Server = Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &inlining{p, s.dispatched} }}},
+	s.Server = Serve([]Listener{{Socket: ln, TLS: secure, NewSession: func(p Peer) Session { return &inlining{p, s.dispatched} }}},
 		Options{inlineWait: wait})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -116,49 +138,49 @@ func (s *inlineServer) begin(c *client, body string, inline int32) *inlined {
 }
 
 func TestInlineResponseIsWrittenByItsCompleter(t *testing.T) {
-	s := serveInline(t)
-	c := connect(t, s.Server)
-	for _, body := range []string{"first", "second"} {
-		p, before := s.begin(c, body, 1), s.Sent.CopiedBytes.Load()
-		p.notify() // too early, which is harmless
-		if p.complete(); s.Sent.CopiedBytes.Load() == before {
-			t.Errorf("%s was not written when its completer returned", body)
+	withAndWithoutTLS(t, func(t *testing.T, s *inlineServer, c *client) {
+		for _, body := range []string{"first", "second"} {
+			p, before := s.begin(c, body, 1), s.Sent.CopiedBytes.Load()
+			p.notify() // too early, which is harmless
+			if p.complete(); s.Sent.CopiedBytes.Load() == before {
+				t.Errorf("%s was not written when its completer returned", body)
+			}
+			if got := c.recv(); got != body {
+				t.Errorf("got %q, want %q", got, body)
+			}
 		}
-		if got := c.recv(); got != body {
-			t.Errorf("got %q, want %q", got, body)
+		if c.send("ready"); c.recv() != "ready" {
+			t.Error("a response that was ready at once differs")
 		}
-	}
-	if c.send("ready"); c.recv() != "ready" {
-		t.Error("a response that was ready at once differs")
-	}
+	})
 }
 
 // Responses stay in request order, whatever the order of completion (L1).
 func TestInlineResponsesKeepTheirOrder(t *testing.T) {
-	s := serveInline(t)
-	c := connect(t, s.Server)
-	first, second := s.begin(c, "first", 1), s.begin(c, "second", 0)
-	second.complete()
-	first.complete()
-	if a, b := c.recv(), c.recv(); a != "first" || b != "second" {
-		t.Fatalf("got %q and %q", a, b)
-	}
-	const requests = 900
-	go func() {
-		for range requests {
-			go (<-s.dispatched).complete()
+	withAndWithoutTLS(t, func(t *testing.T, s *inlineServer, c *client) {
+		first, second := s.begin(c, "first", 1), s.begin(c, "second", 0)
+		second.complete()
+		first.complete()
+		if a, b := c.recv(), c.recv(); a != "first" || b != "second" {
+			t.Fatalf("got %q and %q", a, b)
 		}
-	}()
-	for i := 0; i < requests; i += 3 {
-		for j := range 3 {
-			c.send(fmt.Sprint(i + j))
-		}
-		for j := range 3 {
-			if got := c.recv(); got != fmt.Sprint(i+j) {
-				t.Fatalf("got response %s, want %d", got, i+j)
+		const requests = 900
+		go func() {
+			for range requests {
+				go (<-s.dispatched).complete()
+			}
+		}()
+		for i := 0; i < requests; i += 3 {
+			for j := range 3 {
+				c.send(fmt.Sprint(i + j))
+			}
+			for j := range 3 {
+				if got := c.recv(); got != fmt.Sprint(i+j) {
+					t.Fatalf("got response %s, want %d", got, i+j)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A response that never becomes ready reaches its Finish, which applies the request's timeout.
@@ -173,15 +195,60 @@ func TestInlineResponsesCanTimeOut(t *testing.T) {
 }
 
 func TestSlowReaderDoesNotBlockTheCompleter(t *testing.T) {
-	s := serveInline(t)
-	c := connect(t, s.Server)
-	s.begin(c, "huge", 1).complete() // the client reads nothing yet
-	s.begin(c, "next", 0).complete()
-	if got := c.recv(); got != strings.Repeat("h", hugeResponse) {
-		t.Errorf("the response of %d bytes differs", len(got))
+	withAndWithoutTLS(t, func(t *testing.T, s *inlineServer, c *client) {
+		s.begin(c, "huge", 1).complete() // the client reads nothing yet
+		s.begin(c, "next", 0).complete()
+		if got := c.recv(); got != strings.Repeat("h", hugeResponse) {
+			t.Errorf("the response of %d bytes differs", len(got))
+		}
+		if got := c.recv(); got != "next" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+// Each response is small enough to be encrypted inline, so the socket fills in the middle of a TLS record.
+func TestInlineResponsesFillTheSocket(t *testing.T) {
+	withAndWithoutTLS(t, func(t *testing.T, s *inlineServer, c *client) {
+		body := func(i int) string { return fmt.Sprintf("%015000d", i) }
+		sent := 0
+		for full := false; !full; sent++ {
+			s.begin(c, body(sent), 1).complete()
+			s.mu.Lock()
+			for conn := range s.conns {
+				full = conn.queued.Load() > 0
+			}
+			s.mu.Unlock()
+		}
+		c.send(body(sent))
+		(<-s.dispatched).complete()
+		for i := range sent + 1 {
+			if got := c.recv(); got != body(i) {
+				t.Fatalf("response %d of %d differs", i, sent+1)
+			}
+		}
+	})
+}
+
+// The reader answers each key update with a write, which must neither wait nor take unbounded memory.
+func TestTLSWritesThatDoNotWaitAreBounded(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0") // It accepts nothing, so nobody reads.
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got := c.recv(); got != "next" {
-		t.Errorf("got %q", got)
+	defer ln.Close()
+	nc, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	g, err := newTLSSocket(nc)
+	g.stopWaiting()
+	for record := make([]byte, 1000); err == nil; {
+		_, err = g.Write(record)
+	}
+	if !errors.Is(err, errUnreadKeyUpdates) || len(g.unsent) > maxUnsent {
+		t.Errorf("%d bytes are unsent after the error %v", len(g.unsent), err)
 	}
 }
 

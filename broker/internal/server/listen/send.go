@@ -80,15 +80,20 @@ func (s *sender) send(o *Out) error {
 	if !s.borrow(cap(o.buf) - len(o.buf)) {
 		o.buf = slices.Clone(o.buf)
 	}
+	defer s.disarm()
 	if g := s.tlsSocket; g != nil {
 		begin := g.writing.now()
 		defer func() { s.work.Add(g.writing.now() - begin) }()
+		if g.hasUnsent() {
+			s.arm()
+		}
+		if err := g.resumeWaiting(); err != nil {
+			return err
+		}
 	}
 	if s.raw == nil {
-		s.arm()
 		return s.sendChunks(o)
 	}
-	defer s.disarm()
 	from := 0
 	for _, sp := range o.spans {
 		if err := s.bytes(o.buf[from:sp.at], msgMore); err != nil {
@@ -130,15 +135,41 @@ func (s *sender) bytes(b []byte, flags int) error {
 	return err
 }
 
-// try writes as much of b to a bare socket as it can without waiting, and returns the rest. An error surfaces when the
-// rest is sent.
-func (s *sender) try(b []byte) (rest []byte) {
+// prepareTry reports whether try may be called until the next send. Only the connection's reader calls it, while nothing
+// is being sent.
+func (s *sender) prepareTry() bool {
+	if g := s.tlsSocket; g != nil && g.bare.raw != nil {
+		g.stopWaiting()
+		return true
+	}
+	return s.raw != nil
+}
+
+// try writes as much of b as it can without waiting. Unless it is done, the caller must send the rest, even if that is
+// empty. An error surfaces then.
+func (s *sender) try(b []byte) (rest []byte, done bool) {
+	if s.tlsSocket != nil {
+		return s.tryTLS(b)
+	}
 	s.settleLoans()
 	s.unsent, s.flags, s.noWait = b, 0, true
 	_ = s.raw.Write(s.callback)
 	rest, s.unsent, s.noWait = s.unsent, nil, false
 	s.count.CopiedBytes.Add(int64(len(b) - len(rest)))
-	return rest
+	return rest, len(rest) == 0
+}
+
+// tryTLS encrypts all of b or nothing. A large response is left to the writer, which needs no unbounded buffer for it.
+func (s *sender) tryTLS(b []byte) (rest []byte, done bool) {
+	if len(b) > recordBytes {
+		return b, false
+	}
+	defer s.work.Since(Now())
+	if _, err := s.conn.Write(b); err != nil { // crypto/tls returns it again for every later write
+		return b, false
+	}
+	s.count.CopiedBytes.Add(int64(len(b)))
+	return nil, !s.tlsSocket.hasUnsent()
 }
 
 // write sends what the socket accepts, and reports whether it is done waiting.

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 // handshakeTimeout limits the TLS handshake.
@@ -19,7 +17,11 @@ const handshakeTimeout = 10 * time.Second
 
 // handshake switches the connection to TLS.
 func (c *conn) handshake() (*tls.ConnectionState, error) {
-	c.tlsSocket = &tlsSocket{Conn: sockets.WithRawCalls(c.nc)}
+	socket, err := newTLSSocket(c.nc)
+	if err != nil {
+		return nil, err
+	}
+	c.tlsSocket = socket
 	t := tls.Server(c.tlsSocket, c.listener.TLS())
 	c.deadline(handshakeTimeout)
 	_ = c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) // an error shows at the next write
@@ -30,6 +32,7 @@ func (c *conn) handshake() (*tls.ConnectionState, error) {
 		return nil, c.explainHandshake(err)
 	}
 	c.work.Add(c.tlsSocket.reading.now() - begin)
+	_ = c.nc.SetWriteDeadline(time.Time{})
 	c.listener.handshakes.Add(1)
 	c.stream = t
 	state := t.ConnectionState()

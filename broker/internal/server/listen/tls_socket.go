@@ -2,12 +2,19 @@ package listen
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"sync"
+
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 )
 
 // tlsSocket sits between crypto/tls and the socket. crypto/tls writes each 16 KiB record separately; between hold and
 // release, tlsSocket batches them into larger writes.
+//
+// An inline response must not wait for the client, but crypto/tls cannot resume a partial write. Its reader also writes,
+// and holds the lock for all writes meanwhile. So from stopWaiting until resumeWaiting, every write returns at once, and
+// tlsSocket keeps the bytes that the socket does not take.
 type tlsSocket struct {
 	net.Conn
 
@@ -16,8 +23,22 @@ type tlsSocket struct {
 	received bool    // the client has sent bytes
 	last     [7]byte // the last bytes read, enough for an unencrypted alert
 
-	mu   sync.Mutex // the reader also writes: alerts and key updates
-	held []byte     // nil: not batching
+	mu     sync.Mutex // the reader also writes: alerts and key updates
+	held   []byte     // nil: not batching
+	bare   *sender    // for writes that do not wait
+	noWait bool
+	unsent []byte // precedes all later writes
+}
+
+// maxUnsent bounds tlsSocket.unsent. An inline response takes half of it at most. Only a client that asks for key updates
+// and never reads them can fill the rest.
+const maxUnsent = 2 * recordBytes
+
+var errUnreadKeyUpdates = errors.New("the client asks for TLS key updates, but does not read them")
+
+func newTLSSocket(nc net.Conn) (*tlsSocket, error) {
+	bare, err := newSender(nc, new(Counters), 0) // The connection's own sender counts the bytes, and sets the deadlines.
+	return &tlsSocket{Conn: sockets.WithRawCalls(nc), bare: bare}, err
 }
 
 // Read implements net.Conn.
@@ -42,7 +63,10 @@ func (g *tlsSocket) lastAlert() (tls.AlertError, bool) {
 func (g *tlsSocket) Write(b []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.held == nil {
+	switch {
+	case g.noWait:
+		return g.try(b)
+	case g.held == nil:
 		return g.write(b)
 	}
 	if len(g.held)+len(b) > cap(g.held) {
@@ -57,6 +81,44 @@ func (g *tlsSocket) Write(b []byte) (int, error) {
 func (g *tlsSocket) write(b []byte) (int, error) {
 	defer g.writing.skip(Now(), unblockedWrite)
 	return g.Conn.Write(b)
+}
+
+// try writes what the socket takes, and keeps the rest. The caller holds mu.
+func (g *tlsSocket) try(b []byte) (int, error) {
+	rest := b
+	if len(g.unsent) == 0 {
+		rest, _ = g.bare.try(b)
+	}
+	if len(g.unsent)+len(rest) > maxUnsent {
+		return 0, errUnreadKeyUpdates
+	}
+	g.unsent = append(g.unsent, rest...)
+	return len(b), nil
+}
+
+// stopWaiting makes later writes return at once. No write may be in progress.
+func (g *tlsSocket) stopWaiting() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.noWait = true
+}
+
+// hasUnsent reports whether bytes wait for resumeWaiting.
+func (g *tlsSocket) hasUnsent() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.unsent) > 0
+}
+
+// resumeWaiting sends the bytes that were kept, and lets later writes wait for the client again.
+func (g *tlsSocket) resumeWaiting() (err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.unsent) > 0 {
+		_, err = g.write(g.unsent)
+	}
+	g.noWait, g.unsent = false, nil
+	return err
 }
 
 // hold starts batching writes in buf, which the caller lends until release.
