@@ -1,5 +1,7 @@
 package disk
 
+import "time"
+
 // NewQueue implements Queuer if the wrapped FS does.
 func (d *failing) NewQueue() Queue {
 	if inner, ok := d.FS.(Queuer); ok {
@@ -47,6 +49,13 @@ func (q *failingQueue) Wait() {
 	}
 	clear(q.writes)
 	q.writes, q.synced = q.writes[:0], false
+}
+
+// ObserveFlush lets the inner queue choose its strategy as it does without failpoints.
+func (q *failingQueue) ObserveFlush(began, ended time.Time) {
+	if inner, ok := q.Queue.(interface{ ObserveFlush(began, ended time.Time) }); ok {
+		inner.ObserveFlush(began, ended)
+	}
 }
 
 func (q *failingQueue) Sync(ops []SyncOp) error {

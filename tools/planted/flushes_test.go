@@ -17,7 +17,8 @@ func removedFlush(name, strategy, file, old, new string) plan {
 }
 
 var flushes = []plan{
-	removedFlush("lone-frame", "uring-shared", "internal/uring/ring.go", ">>32), rwfDsync)", ">>32), 0)"),
+	removedFlush("lone-frame", "uring-shared", "internal/uring/alone.go", "disk.Syscalls{}.Write(write.write)",
+		"write.write.Err = write.write.File.WriteVec(write.write.Bufs, write.write.Off)\n_ = disk.PageSize"),
 	removedFlush("lone-frame-on-the-ring", "uring-linked", "internal/uring/alone.go", "r.async = true", "r.async, r.durable = true, false"),
 	removedFlush("RWF_DSYNC", "uring-linked", "internal/uring/ring.go", "e.OpcodeFlags = rwfDsync", "e.OpcodeFlags = 0"),
 	removedFlush("link", "uring-linked", "internal/uring/ring.go", "e.Flags = sqeLink", "e.Flags = 0"),

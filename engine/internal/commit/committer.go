@@ -118,8 +118,7 @@ type Committer struct {
 	groups    grouper
 	model     *diskmodel.Model // nil if unlogged
 
-	limits       atomic.Pointer[diskmodel.Limits] // see SetLimits
-	cheapFlushes atomic.Bool                      // see flushcost.go
+	limits atomic.Pointer[diskmodel.Limits] // see SetLimits
 
 	files    *supply
 	wg       sync.WaitGroup
@@ -134,9 +133,10 @@ type counters struct {
 	busy                   atomic.Int64 // nanoseconds
 
 	// What the adaptive rules have decided.
-	groupLimit atomic.Int64
-	delayed    atomic.Uint64
-	disk       atomic.Pointer[diskmodel.Status]
+	groupLimit  atomic.Int64
+	delayed     atomic.Uint64
+	linkedSyncs atomic.Bool
+	disk        atomic.Pointer[diskmodel.Status]
 }
 
 // Counts holds a Committer's totals since it started, and its current backlog.
@@ -166,7 +166,7 @@ func (c *Committer) Counts() Counts {
 	n := Counts{
 		Groups: c.count.groups.Load(), Entries: c.count.entries.Load(), Bytes: c.count.bytes.Load(),
 		Flush: c.count.flush.Snapshot(), Queued: c.Queued(), GroupLimit: c.count.groupLimit.Load(), FileBytes: c.FileBytes(),
-		Delayed: c.count.delayed.Load(), LinkedSyncs: c.cheapFlushes.Load(), Busy: time.Duration(c.count.busy.Load()),
+		Delayed: c.count.delayed.Load(), LinkedSyncs: c.count.linkedSyncs.Load(), Busy: time.Duration(c.count.busy.Load()),
 	}
 	if c.logged() {
 		n.Uncovered = max(int64(c.durable.Load()-c.covered.Load()), 0)
@@ -213,10 +213,6 @@ func Start(o Options, at LSN) (*Committer, error) {
 		return nil, err
 	}
 	c.at, c.out = c.cur.start, newWriter(o)
-	if err := c.probeFlush(); err != nil {
-		c.out.close()
-		return nil, errors.Join(err, c.cur.Close(), s.close())
-	}
 	c.fitGroups()
 	c.covered.Store(uint64(c.at))
 	c.newest.Store(uint32(c.cur.sequence + 1))
@@ -384,14 +380,20 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	if err != nil {
 		return err
 	}
-	took := time.Since(begin)
-	c.count.flush.Observe(took)
-	c.groups.observe(took)
-	c.observeFlush(took)
-	if c.logged() {
-		c.planDelay(group, portions, begin, took)
-	}
+	c.observe(group, portions, begin, time.Now())
 	return c.publish(group)
+}
+
+// observe passes the one measurement of a group's flush to every rule that follows it.
+func (c *Committer) observe(group []Entry, portions int, began, ended time.Time) {
+	c.count.flush.Observe(ended.Sub(began))
+	c.groups.observe(ended.Sub(began))
+	if !c.logged() {
+		return
+	}
+	c.out.observe(began, ended)
+	c.planDelay(tally(c.model, group, portions, began, ended), group)
+	c.count.linkedSyncs.Store(c.SyncEachWrite())
 }
 
 // markLater schedules a mark for after markDelay, once the queue is empty.

@@ -87,8 +87,7 @@ func (c *Committer) Disk() (s diskmodel.Status) {
 
 // planDelay updates the model, and decides the delay of the next group. It is called between a group's flush and its
 // acknowledgement.
-func (c *Committer) planDelay(group []Entry, portions int, began time.Time, took time.Duration) {
-	g := tally(c.model, group, portions, began, began.Add(took))
+func (c *Committer) planDelay(g diskmodel.Group, group []Entry) {
 	c.mu.Lock()
 	g.Queued, c.delay = c.queued-g.Bytes, nextDelay(c.model, group, c.queue, g)
 	c.mu.Unlock()

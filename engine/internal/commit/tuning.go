@@ -55,11 +55,9 @@ const (
 	stagedPieces = 4
 )
 
-// CheapFlush is the flush time below which each write gets its own sync (flushcost.go). It is a variable only so that
+// CheapFlush is the flush time below which each write gets its own sync (linked.go). It is a variable only so that
 // engine/proof can force either strategy.
 var CheapFlush = 500 * time.Microsecond
-
-const flushProbes = 3
 
 // Zeros (fill.go).
 const (

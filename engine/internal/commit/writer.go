@@ -1,6 +1,8 @@
 package commit
 
 import (
+	"time"
+
 	"github.com/streambus/streambus/engine/disk"
 )
 
@@ -29,6 +31,17 @@ func newWriter(o Options) *writer {
 func (w *writer) overlaps() bool {
 	_, serial := w.q.(disk.Syscalls)
 	return w.staged != nil && !serial
+}
+
+// flushObserver is a disk.Queue that chooses how to write by the duration of recent flushes.
+type flushObserver interface {
+	ObserveFlush(began, ended time.Time)
+}
+
+func (w *writer) observe(began, ended time.Time) {
+	if q, ok := w.q.(flushObserver); ok {
+		q.ObserveFlush(began, ended)
+	}
 }
 
 func (w *writer) close() {

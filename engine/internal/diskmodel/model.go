@@ -96,6 +96,9 @@ func (m *Model) Configure(l Limits) { m.configured = l }
 // Status returns the result of the last window.
 func (m *Model) Status() Status { return m.status }
 
+// Fastest returns the shortest time that a group has taken, or an hour before the first.
+func (m *Model) Fastest() time.Duration { return m.fastest }
+
 // Large reports whether a batch of n bytes is placed under any load.
 func (m *Model) Large(n int) bool { return m.writeOnce >= 0 && int64(n) >= m.writeOnce }
 

@@ -3,6 +3,8 @@ package uring
 import (
 	"runtime"
 	"time"
+
+	"github.com/streambus/streambus/engine/disk"
 )
 
 const (
@@ -22,48 +24,55 @@ var ForceLight *bool
 
 // writeAlone does a group's only write, which is durable, and waits for it.
 //
-// An ordinary system call wakes the Go runtime's monitor thread, which then polls every 20 µs until the flush has ended.
-// At a few hundred flushes a second, that is a fifth of a broker's CPU time. A raw pwritev2 would avoid it, but a stalled
-// disk would then block the garbage collector, and with it every goroutine. The ring's wait has a timeout, and the
-// collector's signal interrupts it.
+// Normally that takes two system calls, a write and a sync. RWF_DSYNC would save one, but on a drive that supports FUA the
+// kernel then uses that in place of a flush, which takes consumer SSDs 2.4 times as long. The ring would pass the write
+// through kernel workers, which adds a tenth to a fast flush, and more when the CPUs are busy.
+//
+// But an ordinary system call wakes the Go runtime's monitor thread, which then polls every 20 µs until the flush has
+// ended. So under a light load on a fast disk, the write goes through the ring, which saves a ninth of the broker's CPU
+// time at 500 flushes a second. A raw pwritev2 would do that too, but a stalled disk would then block the garbage collector,
+// and with it every goroutine. The ring's wait has a timeout, and the collector's signal interrupts it. This write uses
+// RWF_DSYNC, because a linked sync would cost more CPU time than the ring saves. If that makes it slow, the load is no longer
+// light.
 func (c *commitQueue) writeAlone(write operation, r request) {
-	began := time.Now()
-	if began.Sub(c.load.since) >= loadWindow {
-		c.load.endWindow(began, c.q.processTime(), runtime.GOMAXPROCS(0))
+	light := c.load.light
+	if ForceLight != nil {
+		light = *ForceLight
 	}
-	if c.load.light && c.hasRaw {
-		r.async = true
-		c.push(write, r)
-		if c.unsent > 0 {
-			n, _ := c.q.submitRaw() // After an error, drain submits again.
-			c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
-		}
-		c.drain()
-	} else {
-		// Other goroutines need the processor, and the monitor is awake anyway. The ring would pass the write through
-		// kernel workers, which adds a tenth to a fast flush, and more when the CPUs are busy.
-		write.res = c.q.writeNow(r)
-		c.ops = append(c.ops, write)
+	if !light || !c.hasRaw {
+		disk.Syscalls{}.Write(write.write)
+		return
 	}
-	c.load.writes++
-	c.load.waited += time.Since(began)
+	r.async = true
+	c.push(write, r)
+	if c.unsent > 0 {
+		n, _ := c.q.submitRaw() // After an error, drain submits again.
+		c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
+	}
+	c.drain()
 }
 
-// load tells whether the last window had frequent, fast writes, and a processor to spare.
+// ObserveFlush takes the committer's measurement of a group.
+func (c *commitQueue) ObserveFlush(began, ended time.Time) {
+	c.load.flushes++
+	c.load.waited += ended.Sub(began)
+	if ended.Sub(c.load.since) >= loadWindow {
+		c.load.endWindow(ended, c.q.processTime(), runtime.GOMAXPROCS(0))
+	}
+}
+
+// load tells whether the last window had frequent, fast flushes, and a processor to spare.
 type load struct {
-	light  bool
-	since  time.Time     // the start of the current window
-	cpu    time.Duration // of the process, until then
-	writes int           // lone writes since then
-	waited time.Duration // their total duration
+	light   bool
+	since   time.Time     // the start of the current window
+	cpu     time.Duration // of the process, until then
+	flushes int           // since then
+	waited  time.Duration // their total duration
 }
 
 func (l *load) endWindow(now time.Time, cpu time.Duration, processors int) {
-	elapsed, writes := now.Sub(l.since), time.Duration(l.writes)
-	frequent, fast := elapsed < writes*rareWrites, l.waited < writes*maxRawWait
+	elapsed, flushes := now.Sub(l.since), time.Duration(l.flushes)
+	frequent, fast := elapsed < flushes*rareWrites, l.waited < flushes*maxRawWait
 	spare := processors > 1 && float64(cpu-l.cpu+l.waited) < lightLoad*float64(elapsed)
 	*l = load{light: frequent && fast && spare, since: now, cpu: cpu}
-	if ForceLight != nil {
-		l.light = *ForceLight
-	}
 }

@@ -13,12 +13,10 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// fixedLoad returns a load whose window outlasts the test.
-func fixedLoad(light bool) load { return load{light: light, since: time.Now().Add(24 * time.Hour)} }
-
-// TestLoneDurableWrite gives both strategies each kind of result. Only one that did not finish is repeated, with a sync.
+// TestLoneDurableWrite gives the ring each kind of result. Only a write that did not finish is repeated, with a sync.
+// Unless the load is light, system calls write and sync, and the ring is not used.
 func TestLoneDurableWrite(t *testing.T) {
-	t.Run("system call", func(t *testing.T) { testLoneWrite(t, false) })
+	t.Run("system calls", func(t *testing.T) { testLoneWrite(t, false) })
 	t.Run("ring", func(t *testing.T) { testLoneWrite(t, true) })
 }
 
@@ -28,6 +26,9 @@ func testLoneWrite(t *testing.T, light bool) {
 		err      error
 		repeated bool
 	}{whole: {}, 2: {repeated: true}, notRun: {repeated: true}, -int32(syscall.EIO): {err: syscall.EIO}} {
+		if !light {
+			want.err, want.repeated = nil, true
+		}
 		synced := false
 		s := newFS(disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
 			synced = synced || op == "sync"
@@ -39,12 +40,12 @@ func testLoneWrite(t *testing.T, light bool) {
 		}
 		ring := newMemQueue(1, commitEntries)
 		ring.syncResult = func(r request) int32 {
-			if !r.durable || r.async != light {
+			if !r.durable || !r.async {
 				t.Errorf("request %+v", r)
 			}
 			return res
 		}
-		q, op := &commitQueue{q: ring, hasRaw: true, load: fixedLoad(light)}, disk.WriteOp{File: f, Bufs: [][]byte{make([]byte, whole)}, Durable: true}
+		q, op := &commitQueue{q: ring, hasRaw: true, load: load{light: light}}, disk.WriteOp{File: f, Bufs: [][]byte{make([]byte, whole)}, Durable: true}
 		q.Write(&op)
 		q.Wait()
 		if !errors.Is(op.Err, want.err) || synced != want.repeated || (ring.peak > 0) != light {
@@ -70,10 +71,25 @@ func TestLightLoad(t *testing.T) {
 		"rare requests":      {5, 5, 10, 2, false},
 		"a network volume":   {100, 300, 200, 2, false},
 	} {
-		l := load{since: time.Unix(1, 0), cpu: time.Hour, writes: c.writes, waited: c.waited * time.Millisecond}
+		l := load{since: time.Unix(1, 0), cpu: time.Hour, flushes: c.writes, waited: c.waited * time.Millisecond}
 		l.endWindow(time.Unix(2, 0), time.Hour+c.cpu*time.Millisecond, c.processors)
 		if l.light != c.light || l.waited != 0 {
 			t.Errorf("%s: %+v", name, l)
+		}
+	}
+}
+
+// The strategy follows the flushes that the committer reports, one window later.
+func TestObservedFlushesChooseTheStrategy(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	q, now := &commitQueue{q: newMemQueue(1, 1)}, time.Now()
+	for _, took := range []time.Duration{100 * time.Microsecond, 4 * time.Millisecond, 100 * time.Microsecond} {
+		for range 20 {
+			now = now.Add(5 * time.Millisecond)
+			q.ObserveFlush(now.Add(-took), now)
+		}
+		if q.load.light != (took < maxRawWait) {
+			t.Errorf("after flushes of %v, the load is light: %t", took, q.load.light)
 		}
 	}
 }

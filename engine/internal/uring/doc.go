@@ -20,7 +20,7 @@
 //
 //	fs.go     FS, SyncBatch, Close, failure; tested on an in-memory ring, without the tag
 //	commit.go the committer's queue, which submits and reaps by itself
-//	alone.go  a group's only write: a system call, or under light load the ring
+//	alone.go  a group's only write: system calls, or under light load the ring
 //	stream.go StartRead: a ring whose one thread submits, reaps and runs the callbacks
 //	file.go   the files of FS
 //	slots.go  the slot table and the handling of completions; pure

@@ -62,8 +62,6 @@ type queue interface {
 	// submitRaw is submit and a wait of at most maxRawWait for the completions, in a system call that bypasses the Go
 	// scheduler. The requests must be async. Error: EINVAL before Linux 5.11.
 	submitRaw() (int, error)
-	// writeNow does a durable write by a system call, and returns what its completion would.
-	writeNow(r request) (res int32)
 	// processTime returns the CPU time that the process has used.
 	processTime() time.Duration
 	// allowWorkers raises the kernel's limit of workers for each submitting thread to n, since Linux 5.15.

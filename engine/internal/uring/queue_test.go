@@ -102,8 +102,6 @@ func (q *memQueue) waitFor(int) error { return q.wait() }
 
 func (q *memQueue) idle() error { return q.wait() }
 
-func (q *memQueue) writeNow(r request) int32 { return q.result(r) }
-
 func (q *memQueue) submitRaw() (int, error) { return q.submit() }
 
 func (q *memQueue) processTime() time.Duration { return 0 }

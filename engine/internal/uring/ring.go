@@ -197,18 +197,6 @@ func (r *ring) idle() error {
 	return nil
 }
 
-func (*ring) writeNow(q request) int32 {
-	n, _, errno := unix.Syscall6(unix.SYS_PWRITEV2, uintptr(q.fd), uintptr(unsafe.Pointer(unsafe.SliceData(q.vec))),
-		uintptr(len(q.vec)), uintptr(q.off), uintptr(q.off>>32), rwfDsync) // a 64-bit kernel ignores the high half
-	switch errno {
-	case 0:
-		return int32(n)
-	case unix.ENOSYS, unix.EPERM: // a seccomp filter
-		return notRun
-	}
-	return -int32(errno)
-}
-
 func (r *ring) deadline(t time.Time) { _ = r.poll.SetReadDeadline(t) } // fails only after stop, when there is no waiter
 
 func (r *ring) stop() {
