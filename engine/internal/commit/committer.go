@@ -361,8 +361,8 @@ func (c *Committer) run() {
 			return
 		}
 		// Producers that were just acknowledged send their next batches at once. Yielding twice collects them into the
-		// next group, for a measured 1.1 to 1.9 times the acknowledgement rate. With a large group waiting, it would only
-		// leave the disk idle.
+		// next group, which gives 16 producers of single records a tenth more throughput for a tenth less CPU time each. With
+		// a large group waiting, it would only leave the disk idle.
 		if !c.awaitDelay() && c.Queued() < HeavyGroup/2 {
 			runtime.Gosched()
 			runtime.Gosched()

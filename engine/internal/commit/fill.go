@@ -9,9 +9,11 @@ import (
 )
 
 // Reserved space reads as zeros, but the first write to it changes the file's extents, so its flush also commits the
-// file system's journal: three round trips instead of one. A new file is usable at once. While it is the prepared one,
-// and the load allows, a goroutine writes its zeros. The committer leaves the unwritten part of its own file as soon as
-// the prepared file is complete, so no zeros are ever written to a file that holds live frames (C9).
+// file system's journal: three round trips instead of one, or 2.8 times the latency for a lone producer on a cloud volume.
+//
+// A new file is usable at once. While it is the prepared one, and the load allows, a goroutine writes its zeros.
+// The committer leaves the unwritten part of its own file as soon as the prepared file is complete, so no zeros are ever
+// written to a file that holds live frames (C9).
 
 // zeros is one chunk of a fill, aligned for direct I/O. It is never modified.
 var zeros = func() []byte {

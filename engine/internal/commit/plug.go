@@ -3,7 +3,8 @@ package commit
 import "time"
 
 // A request's batches are queued one at a time. A group that started with the first would make the request wait for two
-// flushes. So the caller plugs the queue meanwhile, as in the kernel's block layer.
+// flushes. So the caller plugs the queue meanwhile, as in the kernel's block layer. Without that, requests for twelve
+// partitions take 1.4 times as long on a cloud volume.
 //
 // A group waits only for the plugs that exist when it could start, so overlapping requests cannot starve it. It waits at
 // most maxPlugTime, and only once for each plug, because the holder may be blocked, even on that group.

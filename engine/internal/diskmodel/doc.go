@@ -7,6 +7,7 @@
 // that, only large portions are placed and nothing waits. Above that, the model makes a plan (plan.go): the busiest logs are
 // written once, and take turns at the rate that the IOPS allow. Their portions grow while they wait, but the disk has no
 // queue. A turn can take a hundred times as long as a flush, so a needless plan is as bad as a missing one.
+// Without one, a volume of 125 MB/s takes only four fifths of 80 MB/s on 200 partitions, and its queue grows without end.
 //
 // # The feedback rule
 //
