@@ -47,9 +47,9 @@ scenario(
     # The topic that it writes. Without one, remove this and reply.latency.
     replies(
         "invoices",
-        match = "field:id",
-        reply_match = "field:order",
-        expect = ["field:status == 'OK'", "field:total == request.field:amount"],
+        match = "value.id",
+        reply_match = "value.order",
+        expect = ["value.status == 'OK'", "value.total == request.value.amount"],
         timeout = timeout,
     ),
     rate = rate,

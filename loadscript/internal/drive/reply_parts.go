@@ -2,7 +2,6 @@ package drive
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -44,12 +43,7 @@ func (r *recordParts) Part(l plan.Locator) []byte {
 	if r.document == nil && r.err == nil {
 		r.document, r.err = r.toJSON(r.topic+"-value", r.Value, schema.ValueHeader)
 	}
-	path, inItems, ofList := strings.Cut(l.Name, "[].")
-	field, _ := gen.Field(r.document, gen.FieldPath(path))
-	if ofList {
-		return gen.ItemFields(field, gen.FieldPath(inItems))
-	}
-	return field
+	return gen.Select(r.document, l.Name)
 }
 
 // ID returns the correlation ID, which the other record has at peer. A header has no schema, so a key that is copied to

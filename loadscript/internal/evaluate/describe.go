@@ -136,6 +136,9 @@ func keyText(k plan.Key) string {
 	case "file":
 		return "from " + k.Path
 	case "generated":
+		if k.Value.Key != nil {
+			return keyText(*k.Value.Key)
+		}
 		if k.Value.Path != "" {
 			return "from " + k.Value.Path
 		}

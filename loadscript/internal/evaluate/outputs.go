@@ -69,7 +69,7 @@ func (ev *Evaluator) uncheckedOutputs(r *report.Scenario) (list []report.Warning
 		}
 		if flow.FansOut() && flow.Distinct.Kind == "" {
 			warn("replies distinct"+in, `the replies%s were only counted, so a duplicate can hide a missing one: `+
-				`name the part that tells them apart, as in distinct = "field:line"`, in)
+				`name the part that tells them apart, as in distinct = "value.line"`, in)
 		}
 		if all.Answered > 0 && got.ByTopic[flow.Topic] == 0 {
 			warn(report.CheckRepliesIn+flow.Topic, "no reply came in %s: the application sent them all to its alternatives", flow.Topic)

@@ -26,6 +26,28 @@ func Field(value []byte, path []string) (member []byte, ok bool) {
 	return []byte(text), true
 }
 
+// Select returns the field of a JSON object at a dotted path, as Field does, or nil. A path that leads through an array
+// selects a JSON array of the field in each item; "items[].sku" is an older spelling of "items.sku".
+func Select(value []byte, path string) []byte {
+	if list, inItems, marked := strings.Cut(path, "[]."); marked {
+		items, _ := Field(value, FieldPath(list))
+		return ItemFields(items, FieldPath(inItems))
+	}
+	names := FieldPath(path)
+	if field, ok := Field(value, names); ok {
+		return field
+	}
+	for i := 1; i < len(names); i++ {
+		if raw := rawField(value, names[:i]); raw != nil && raw[0] == '[' {
+			// A field that no item has is absent, so that a misspelled path cannot meet a condition.
+			if fields := ItemFields(raw, names[i:]); len(fields) > len("[]") {
+				return fields
+			}
+		}
+	}
+	return nil
+}
+
 // ItemFields returns a JSON array of the field at path in each item of a JSON array that has it. It returns nil if list
 // is no array.
 func ItemFields(list []byte, path []string) []byte {

@@ -91,17 +91,17 @@ func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
 		return dst, !g.values.Null()
 	}
 	if g.pool != nil {
-		return append(dst, g.pool[g.next()]...), true
+		return append(dst, g.pool[g.next(g.rng)]...), true
 	}
 	switch g.format {
 	case "decimal":
-		return strconv.AppendInt(dst, int64(g.next()), 10), true
+		return strconv.AppendInt(dst, int64(g.next(g.rng)), 10), true
 	case "int32":
-		return appendBigEndian(dst, g.next(), 4), true
+		return appendBigEndian(dst, g.next(g.rng), 4), true
 	case "int64":
-		return appendBigEndian(dst, g.next(), 8), true
+		return appendBigEndian(dst, g.next(g.rng), 8), true
 	}
-	return strconv.AppendUint(append(dst, "key-"...), g.next(), 10), true
+	return strconv.AppendUint(append(dst, "key-"...), g.next(g.rng), 10), true
 }
 
 // Generator returns the generator of the keys, or nil if they come from a key distribution.
@@ -117,7 +117,7 @@ func (g *Keys) Member(dst, value []byte) (key []byte, ok bool) {
 }
 
 // next returns the next key number in [0, n). Sequential keys are unbounded if n is 0.
-func (g *Keys) next() uint64 {
+func (g *Keys) next(rng *rand.Rand) uint64 {
 	switch g.kind {
 	case "sequential", "round_robin", "file":
 		i := g.counter
@@ -127,15 +127,43 @@ func (g *Keys) next() uint64 {
 		}
 		return i
 	case "uniform":
-		return g.rng.Uint64N(g.n)
+		return rng.Uint64N(g.n)
 	case "zipf":
-		return g.mix.of(g.zipf.draw(g.rng))
+		return g.mix.of(g.zipf.draw(rng))
 	default: // hot
-		if g.hot == g.n || g.rng.Float64() < g.share {
-			return g.mix.of(g.rng.Uint64N(g.hot))
+		if g.hot == g.n || rng.Float64() < g.share {
+			return g.mix.of(rng.Uint64N(g.hot))
 		}
-		return g.mix.of(g.hot + g.rng.Uint64N(g.n-g.hot))
+		return g.mix.of(g.hot + rng.Uint64N(g.n-g.hot))
 	}
+}
+
+// numberedKey is a key distribution inside a generator. It draws from the generator's random source, so that it can be
+// shared like any other value.
+type numberedKey struct {
+	keys   *Keys
+	prefix string
+}
+
+func (c compiler) numberedKey(v plan.Value) (part, error) {
+	if v.Key == nil {
+		return nil, errKind(v.Kind)
+	}
+	keys, err := NewKeys(*v.Key, 0, int(c.worker), int(c.workers))
+	if err != nil {
+		return nil, err
+	}
+	if c.backwards {
+		keys.counter, keys.step = lastOfSequence(0)-c.worker, -c.workers
+	}
+	if v.Is(plan.Textual) {
+		return numberedKey{keys, "key-"}, nil
+	}
+	return numberedKey{keys, ""}, nil
+}
+
+func (p numberedKey) append(g *Values, dst []byte) []byte {
+	return strconv.AppendUint(append(dst, p.prefix...), p.keys.next(g.rng), 10)
 }
 
 // zipf draws ranks in [0, n) with P(rank r) proportional to (r+1)^-s, for any s > 0, in constant time and without a

@@ -119,7 +119,7 @@ func (c compiler) json(v plan.Value) (part, error) {
 // needsNoEscape reports whether all the text of p can stand in a JSON string as it is.
 func needsNoEscape(p part) bool {
 	switch p := p.(type) {
-	case number, *counter, uuid, unixTime, layout, fraction, *prose:
+	case number, numberedKey, *counter, uuid, unixTime, layout, fraction, *prose:
 		return true
 	case literal:
 		return bytes.Equal(appendEscaped(nil, p), p)
@@ -218,6 +218,8 @@ func (c compiler) plain(v plan.Value) (part, error) {
 		return c.array(v)
 	case plan.ValueBinary:
 		return nil, errors.New("gen: gen.int32 and gen.int64 must be a whole key, value or header")
+	case plan.ValueKey:
+		return c.numberedKey(v)
 	case plan.ValueUUID:
 		return uuid{}, nil
 	case plan.ValueNow:

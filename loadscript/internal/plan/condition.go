@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Condition is a test of one part of a record, such as `field:status == "OK"`.
+// Condition is a test of one part of a record, such as `value.status == "OK"`.
 type Condition struct {
 	// Expr is the condition as written.
 	Expr string  `json:"expr"`
@@ -38,7 +38,7 @@ var (
 func ParseCondition(expr string) (c Condition, err error) {
 	words := conditionSyntax.FindStringSubmatch(expr)
 	if words == nil {
-		return c, errors.New("it must begin with key, value, header:NAME or field:PATH")
+		return c, errors.New("it must begin with key, value, header.NAME or value.PATH")
 	}
 	c = Condition{Expr: expr, Op: words[2]}
 	if c.Part, err = parsePart(words[1]); err != nil {
@@ -67,7 +67,7 @@ func parsePart(text string) (Locator, error) {
 		return l, fmt.Errorf("%s is more than one part: a condition has no arithmetic, and a list combines conditions", text)
 	}
 	if !ok && text != "value" {
-		return l, fmt.Errorf("%s must be key, value, header:NAME or field:PATH", text)
+		return l, fmt.Errorf("%s must be key, value, header.NAME or value.PATH", text)
 	}
 	return l, nil
 }
@@ -89,7 +89,7 @@ func parseLiterals(op, operand string) (list []Literal, err error) {
 		l := Literal{Text: string(item)}
 		var value any
 		if json.Unmarshal(item, &value) != nil {
-			return nil, errors.New("the right side must be a string in quotes, other JSON, or a part of the request such as request.field:id")
+			return nil, errors.New("the right side must be a string in quotes, other JSON, or a part of the request such as request.value.id")
 		}
 		if text, ok := value.(string); ok {
 			l = Literal{text, true}

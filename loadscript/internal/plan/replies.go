@@ -98,10 +98,17 @@ type Locator struct {
 	Name string `json:"name,omitempty"` // the header's name, or the field's path in a JSON value
 }
 
-// ParseLocator parses "key", "header:NAME" or "field:PATH".
+// locatorPrefixes maps the start of a path to its kind. Those with a colon are older spellings.
+var locatorPrefixes = map[string]string{"header.": "header", "value.": "field", "header:": "header", "field:": "field"}
+
+// ParseLocator parses "key", "header.NAME" or "value.PATH".
 func ParseLocator(s string) (l Locator, ok bool) {
-	l.Kind, l.Name, _ = strings.Cut(s, ":")
-	return l, s == "key" || l.Name != "" && (l.Kind == "header" || l.Kind == "field")
+	end := strings.IndexAny(s, ".:") + 1
+	if end == 0 {
+		return Locator{Kind: s}, s == "key"
+	}
+	l = Locator{Kind: locatorPrefixes[s[:end]], Name: s[end:]}
+	return l, l.Kind != "" && l.Name != ""
 }
 
 func (l Locator) String() string { return strings.TrimSpace(l.Kind + " " + l.Name) }
@@ -171,7 +178,7 @@ func (s *Scenario) NeedsRegistry(r *Replies) bool {
 	})
 }
 
-const repliesExample = `produce("requests", headers = {"id": gen.uuid()}), replies("responses", match = "header:id")`
+const repliesExample = `produce("requests", headers = {"id": gen.uuid()}), replies("responses", match = "header.id")`
 
 // replies validates a scenario's replies(…) flows.
 func (c *flowChecker) replies(s *Scenario) {
@@ -187,7 +194,7 @@ func (c *flowChecker) replies(s *Scenario) {
 				return other.To == r.To && slices.Contains(other.Topics(), topic) && len(other.ReplyWhen)+len(r.ReplyWhen) == 0
 			}) {
 				c.add(r.Pos, "topic", fmt.Sprintf("two replies(…) would both judge every record of topic %q: say which records belong to each", topic),
-					`reply_when = ["header:type == 'invoice'"]`)
+					`reply_when = ["header.type == 'invoice'"]`)
 			}
 		}
 	}
@@ -249,7 +256,7 @@ func (c *thresholdChecker) replyMetric(pos Pos, m Metric, sampled bool) {
 	case c.s.Replies == nil:
 		c.add(pos, "", fmt.Sprintf("%s needs a replies(…), and scenario %q has none", m.Name, c.s.Name), repliesExample)
 	case strings.HasPrefix(m.Name, "reply.wrong") && !c.s.canReplyWrongly():
-		c.add(pos, "", m.Name+" needs expect or when: without them, no reply is wrong", `replies("responses", expect = ["field:status == 'OK'"])`)
+		c.add(pos, "", m.Name+" needs expect or when: without them, no reply is wrong", `replies("responses", expect = ["value.status == 'OK'"])`)
 	case m.Name == "reply.diverted_rate" && !slices.ContainsFunc(c.s.AllReplies(), func(r *Replies) bool { return len(r.Alternatives) > 0 }):
 		c.add(pos, "", m.Name+" needs a replies(…) with a list of topics", `replies(["invoices", "dead"])`)
 	case sampled && !m.PerSecond:

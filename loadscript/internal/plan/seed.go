@@ -63,7 +63,7 @@ func (s *Scenario) RepeatedIDs(p *Produce) string {
 		return ""
 	case p.Replay != nil:
 		return `a replay repeats its capture: replace the IDs, as in fields = {"id": gen.uuid()}`
-	case p.Key.Kind == "sequential" || p.Key.Kind == "round_robin" || p.has(func(v *Value) bool { return v.Kind == ValueSeq }):
+	case p.Key.counts() || p.has(func(v *Value) bool { return v.Kind == ValueSeq || (v.Key != nil && v.Key.counts()) }):
 		return "sequences start at the same number: use gen.uuid() for IDs"
 	case p.Key.Kind == "file" || p.has(func(v *Value) bool { return v.Rows() > 0 }):
 		return "the records come from a file or a pool: use gen.uuid() for IDs, outside any pool"
@@ -72,6 +72,9 @@ func (s *Scenario) RepeatedIDs(p *Produce) string {
 	}
 	return ""
 }
+
+// counts reports whether the keys are consecutive numbers.
+func (k *Key) counts() bool { return k.Kind == "sequential" || k.Kind == "round_robin" }
 
 // TestsApplication reports whether the scenario observes or restarts an application of the user.
 func (s *Scenario) TestsApplication() bool {

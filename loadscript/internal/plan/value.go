@@ -209,6 +209,8 @@ func (v Value) describe() string {
 	switch v.Kind {
 	case ValueBytes:
 		return size
+	case ValueKey:
+		return v.Key.describe()
 	case ValuePool, ValueCaptured:
 		return fmt.Sprintf("%s (%s)", v.Path, size)
 	case ValueEncoded:

@@ -37,6 +37,7 @@ const (
 	ValueField    = "field"
 	ValueSampled  = "sampled"
 	ValueCaptured = "captured"
+	ValueKey      = "key"
 )
 
 // Trait is a set of properties of a generator.
@@ -113,6 +114,8 @@ func init() {
 		ValueSampled: {traits: Fresh},
 		// The values of the capture in File, in which Fields replace the members at their paths.
 		ValueCaptured: {traits: Fresh | Structured},
+		// The numbers of the distribution Key: as key-7 in the text format, and otherwise as 7.
+		ValueKey: {traits: Random | Fresh | Unescaped, textual: isTextKey, size: keySize, check: checkKey, example: "keys.zipf(100000)"},
 	}
 }
 
@@ -195,6 +198,19 @@ func nameSize(v Value) float64 {
 
 func emailSize(v Value) float64 { return float64(19 + len(cmp.Or(v.Text, "example.com"))) }
 
+func isTextKey(v Value) bool { return v.Key != nil && cmp.Or(v.Key.Format, "text") == "text" }
+
+func keySize(v Value) float64 {
+	digits := 8.0
+	if v.Key != nil && v.Key.N > 0 {
+		digits = float64(len(strconv.Itoa(v.Key.N - 1)))
+	}
+	if isTextKey(v) {
+		return digits + float64(len(`"key-"`))
+	}
+	return digits
+}
+
 // unless returns the formatted problem, or "" if ok.
 func unless(ok bool, format string, args ...any) string {
 	if ok {
@@ -236,3 +252,5 @@ func checkBinary(v Value) string {
 func checkEncoded(v Value) string {
 	return unless(v.Schema != nil && len(v.List) == 1, "an encoded value needs a schema and one generator")
 }
+
+func checkKey(v Value) string { return unless(v.Key != nil, "a numbered key needs a distribution") }

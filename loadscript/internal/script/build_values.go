@@ -402,8 +402,10 @@ func buildKeys(c *call) (any, error) {
 	}
 	switch kind {
 	case "none":
+		return k, nil
 	case "field":
 		k.Path = arg[string](c, "path")
+		return k, nil
 	case "file":
 		k.Path = arg[string](c, "path")
 		v, err := samplesOf(c, saved.Layout{Records: "lines", Column: arg[string](c, "column")})
@@ -411,6 +413,7 @@ func buildKeys(c *call) (any, error) {
 			return plan.Key{Kind: "generated", Value: &v}, err
 		}
 		k.Pool, k.N = v.Pool, len(v.Pool)
+		return k, nil
 	case "zipf":
 		k.N, k.S = arg[int](c, "n"), arg[float64](c, "s")
 	case "hot":
@@ -427,5 +430,29 @@ func buildKeys(c *call) (any, error) {
 	default:
 		k.N = arg[int](c, "n")
 	}
-	return k, nil
+	v := plan.Value{Kind: plan.ValueKey, Key: &k}
+	if size := binaryKeySizes[k.Format]; size > 0 {
+		v = plan.Value{Kind: plan.ValueBinary, Size: size, List: []plan.Value{v}}
+	}
+	return v, nil
+}
+
+// binaryKeySizes are the bytes of the key formats that are not text.
+var binaryKeySizes = map[string]int{"int32": 4, "int64": 8}
+
+// bareKey returns the distribution of a key that is nothing but a keys.… call, and any other key as it is. The run draws
+// such a key from a random source of its own, on which the records of a given seed depend.
+func bareKey(k plan.Key) plan.Key {
+	v := k.Value
+	if v == nil || v.Shared != 0 {
+		return k
+	}
+	size := 0
+	if v.Kind == plan.ValueBinary {
+		v, size = &v.List[0], v.Size
+	}
+	if v.Kind != plan.ValueKey || v.Shared != 0 || binaryKeySizes[v.Key.Format] != size {
+		return k
+	}
+	return *v.Key
 }

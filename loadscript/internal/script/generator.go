@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
-// generator is the result of a gen.… built-in. Its values exist only during the run, so it keeps a script from
+// generator is the result of a gen.… built-in, or a key distribution. Its values exist only during the run, so it keeps a script from
 // mistaking it for one of them. A generator of JSON objects is also a mapping from their field names to generators:
 // row["name"], dict(row, id = gen.uuid()).
 type generator struct {
@@ -26,6 +26,8 @@ type generator struct {
 	s        *session
 	encoding *encoding // nil unless it encodes values with a schema
 	shared   bool      // it is drawn once per record
+	// link is its plan.Value.Link, which seeds a value that flows share. It counts the calls of gen.…, but not of keys.….
+	link int
 
 	names   []string       // of the fields of its samples, in order; nil until they are needed
 	lengths map[string]int // mean length of each
@@ -43,6 +45,12 @@ func (s *session) newGenerator(b *built) *generator {
 	if e, ok := b.value.(*encoding); ok {
 		g.encoding, b.value = e, e.Value
 	}
+	if n := len(s.generators); n > 0 {
+		g.link = s.generators[n-1].link
+	}
+	if !g.isKey() {
+		g.link++
+	}
 	s.generators = append(s.generators, g)
 	v := g.plan()
 	v.Origin = len(s.generators)
@@ -51,6 +59,9 @@ func (s *session) newGenerator(b *built) *generator {
 }
 
 func (g *generator) plan() plan.Value { return g.value.(plan.Value) }
+
+// isKey reports whether a member of keys made the generator.
+func (g *generator) isKey() bool { return strings.HasPrefix(g.table.Name, "keys.") }
 
 // sampledNames is the least number of values in which a generator's fields are looked for.
 const sampledNames = 200
@@ -180,7 +191,7 @@ func (g *generator) MarshalJSON() ([]byte, error) { return nil, errGeneratorAsJS
 type conversion struct {
 	text    string
 	at      span
-	excused bool // the text was printed, or names a scenario
+	excused bool // the text was printed, names a scenario, or describes a key distribution
 }
 
 // String returns the code that made the generator. It cannot fail, so it records the conversion for
@@ -191,7 +202,7 @@ func (g *generator) String() string {
 		text += "[" + strconv.Quote(v.Text) + "]"
 	}
 	if s := g.s; s.running != nil && len(s.formatted) < maxConversions {
-		if c := (conversion{text: text, at: s.here()}); !slices.Contains(s.formatted, c) {
+		if c := (conversion{text: text, at: s.here(), excused: g.isKey()}); !slices.Contains(s.formatted, c) {
 			s.formatted = append(s.formatted, c)
 		}
 	}

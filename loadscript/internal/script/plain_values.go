@@ -32,7 +32,7 @@ const maxRandomKey = 1024
 
 // keyWords are the strings that more likely name a way to choose keys than a constant key.
 var keyWords = map[string]string{
-	"none": "keys.none()", "sequential": "keys.sequential()", "round_robin": "keys.round_robin(100000)", "uuid": "gen.uuid()",
+	"none": "None", "sequential": "keys.sequential()", "round_robin": "keys.sequential(100000)", "uuid": "gen.uuid()",
 	"uniform": "keys.uniform(100000)", "random": "keys.uniform(100000)", "zipf": "keys.zipf(100000)", "hot": "keys.hot(100000)",
 }
 
@@ -67,6 +67,8 @@ func unpackKey(c *conv, v starlark.Value) any {
 // or list is JSON, and a string or bytes are sent as they are.
 func unpackGenerator(c *conv, v starlark.Value, want string, modules ...string) any {
 	switch v := v.(type) {
+	case *generator:
+		return v.plan()
 	case *starlark.Dict, *starlark.List, starlark.Tuple:
 		return (&tree{c: c}).value(v, 0)
 	case starlark.String:

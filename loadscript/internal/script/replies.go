@@ -16,33 +16,33 @@ var repliesTable = &Builtin{
 	Doc: "Checks the output of your own application, and measures the latency through it. The scenario produces requests, the application answers on this topic, and " +
 		"loadscript matches the two by a unique ID. Thresholds use reply.latency, reply.missing, reply.repeated and reply.wrong. " +
 		"A missing, repeated or wrong reply fails the run unless a threshold allows it. A scenario can have several, and each must hold.",
-	Example: `replies("responses", match = "header:correlation_id", timeout = "5s")`,
+	Example: `replies("responses", match = "header.correlation_id", timeout = "5s")`,
 	Params: []Param{
 		{Name: "topic", Type: typeReplyTopics,
 			Doc: "existing topic that the application writes its replies to, or a list of topics on any of which a reply may come; the run only reads them", Example: `"responses"`},
 		{Name: "to", Type: optional(typeTopic), Default: starlark.None,
 			Doc: "topic of the requests; None: the only topic that the scenario produces to", Example: `"requests"`},
 		{Name: "match", Type: typeString, Default: starlark.String("key"),
-			Doc: `where a request carries its ID: "key", "header:NAME", or "field:PATH" in a JSON value or one with a registered schema`, Example: `"field:order.id"`},
+			Doc: `where a request carries its ID: "key", "header.NAME", or "value.PATH" in a JSON value or one with a registered schema`, Example: `"value.order.id"`},
 		{Name: "reply_match", Type: optional(byTopic(typeString)), Default: starlark.None,
-			Doc: "where a reply carries that ID, or a dict of that by topic; None: as in the request", Example: `"field:request_id"`},
+			Doc: "where a reply carries that ID, or a dict of that by topic; None: as in the request", Example: `"value.request_id"`},
 		{Name: "timeout", Type: typeDuration, Default: starlark.String("10s"),
 			Doc:     "time from the intended send after which a reply is missing, at most 1m; the run waits this long after its last request",
 			Example: `"5s"`},
 		{Name: "isolation", Type: typeIsolation, Default: starlark.String("read_committed"),
 			Doc: "isolation.level: whether replies in open and aborted transactions count"},
 		{Name: "expect", Type: optional(byTopic(typeConditions)), Default: starlark.None,
-			Doc: "conditions that each reply must meet: key, value, header:NAME or field:PATH, then ==, !=, <, <=, >, >=, in, matches, " +
+			Doc: "conditions that each reply must meet: key, value, header.NAME or value.PATH, then ==, !=, <, <=, >, >=, in, matches, " +
 				"exists or missing, then a constant or a part of the request; or a dict of such lists by topic",
-			Example: `["field:status == 'OK'", "field:total == request.field:amount"]`},
+			Example: `["value.status == 'OK'", "value.total == request.value.amount"]`},
 		{Name: "when", Type: optional(typeConditions), Default: starlark.None,
-			Doc: "conditions under which a request gets a reply; a reply to any other request is wrong", Example: `["field:amount >= 100"]`},
+			Doc: "conditions under which a request gets a reply; a reply to any other request is wrong", Example: `["value.amount >= 100"]`},
 		{Name: "reply_when", Type: optional(typeConditions), Default: starlark.None,
-			Doc: "conditions under which a record of the topic is a reply; other records are ignored", Example: `["header:type == 'invoice'"]`},
-		{Name: "count", Type: typeReplyCount, Default: starlark.MakeInt(1), Example: `"field:items"`,
-			Doc: `replies to each request: a number, or the "field:PATH" or "header:NAME" of the request that holds a number or a list; ` +
+			Doc: "conditions under which a record of the topic is a reply; other records are ignored", Example: `["header.type == 'invoice'"]`},
+		{Name: "count", Type: typeReplyCount, Default: starlark.MakeInt(1), Example: `"value.items"`,
+			Doc: `replies to each request: a number, or the "value.PATH" or "header.NAME" of the request that holds a number or a list; ` +
 				"with 0, every new record that meets reply_when is wrong"},
-		{Name: "distinct", Type: optional(typeString), Default: starlark.None, Example: `"field:line"`,
+		{Name: "distinct", Type: optional(typeString), Default: starlark.None, Example: `"value.line"`,
 			Doc: `with count, the part in which the replies to one request differ, so that a duplicate cannot replace a missing one; ` +
 				`as in match, or "value"; a value may repeat as often as in the request's list`},
 	},
@@ -50,12 +50,12 @@ var repliesTable = &Builtin{
 
 const (
 	wantReplyTopics = "a topic's name, or a list of them"
-	wantReplyCount  = `a number, or a part of the request such as "field:items"`
+	wantReplyCount  = `a number, or a part of the request such as "value.items"`
 )
 
 var (
 	typeReplyTopics = &argType{name: "names", want: wantReplyTopics, example: `"responses"`, unpack: unpackReplyTopics}
-	typeReplyCount  = &argType{name: "number or part", want: wantReplyCount, example: `"field:items"`, unpack: unpackReplyCount}
+	typeReplyCount  = &argType{name: "number or part", want: wantReplyCount, example: `"value.items"`, unpack: unpackReplyCount}
 )
 
 func unpackReplyTopics(c *conv, v starlark.Value) any {
@@ -82,7 +82,7 @@ func unpackReplyCount(c *conv, v starlark.Value) any {
 	}
 	n, err := starlark.AsInt32(v)
 	if err != nil || n < 0 || n > plan.MaxReplyCount {
-		c.reject(problem{off: -1, msg: fmt.Sprintf(`must be a number from 0 to %d, or a part of the request such as "field:items"`, plan.MaxReplyCount)})
+		c.reject(problem{off: -1, msg: fmt.Sprintf(`must be a number from 0 to %d, or a part of the request such as "value.items"`, plan.MaxReplyCount)})
 	}
 	return plan.ReplyCount{Fixed: n}
 }
@@ -129,9 +129,9 @@ func topicArgs[T any](c *call, param string, topics []string) map[string]T {
 	return values
 }
 
-const wantConditions = `a list of conditions such as ["field:status == 'OK'"]`
+const wantConditions = `a list of conditions such as ["value.status == 'OK'"]`
 
-var typeConditions = &argType{name: "conditions", want: wantConditions, example: `["field:status == 'OK'"]`, unpack: unpackConditions}
+var typeConditions = &argType{name: "conditions", want: wantConditions, example: `["value.status == 'OK'"]`, unpack: unpackConditions}
 
 func unpackConditions(c *conv, v starlark.Value) any {
 	var list []plan.Condition
@@ -160,7 +160,7 @@ func unpackConditions(c *conv, v starlark.Value) any {
 func (c *call) filter(param string) []plan.Condition {
 	list := arg[[]plan.Condition](c, param)
 	if slices.ContainsFunc(list, func(condition plan.Condition) bool { return condition.Request.Kind != "" }) {
-		c.reject(param, "must compare with constants: only expect can refer to the request", "", param+` = ["field:amount >= 100"]`)
+		c.reject(param, "must compare with constants: only expect can refer to the request", "", param+` = ["value.amount >= 100"]`)
 	}
 	return list
 }
@@ -195,7 +195,7 @@ func buildReplies(c *call) (any, error) {
 	switch distinct := arg[string](c, "distinct"); {
 	case !c.has("distinct"):
 	case !r.FansOut():
-		c.reject("distinct", "needs a count that allows several replies", "", `count = "field:items", distinct = "field:line"`)
+		c.reject("distinct", "needs a count that allows several replies", "", `count = "value.items", distinct = "value.line"`)
 	case distinct == "value":
 		r.Distinct.Kind = distinct
 	default:
@@ -207,7 +207,7 @@ func buildReplies(c *call) (any, error) {
 func (c *call) locator(param, text string) plan.Locator {
 	l, ok := plan.ParseLocator(text)
 	if !ok {
-		c.reject(param, fmt.Sprintf(`must be "key", "header:NAME" or "field:PATH", not %q`, text), "", param+` = "header:correlation_id"`)
+		c.reject(param, fmt.Sprintf(`must be "key", "header.NAME" or "value.PATH", not %q`, text), "", param+` = "header.correlation_id"`)
 	}
 	return l
 }

@@ -44,6 +44,7 @@ func (c *call) link(p *plan.Produce) {
 		})
 	}
 	p.Walk(func(v *plan.Value) { v.Origin = 0 })
+	p.Key = bareKey(p.Key)
 }
 
 // markLinks gives each gen.shared of a flow, and the shared values inside it, an identity that holds across flows.
@@ -54,7 +55,7 @@ func (s *session) markLinks(p *plan.Produce) {
 		}
 		v.Walk(func(v *plan.Value) {
 			if v.Shared != 0 {
-				v.Link = v.Origin
+				v.Link = s.generators[v.Origin-1].link
 			}
 		})
 	})

@@ -66,7 +66,7 @@ var stageTables = []*Builtin{
 		},
 	},
 	{
-		Name: "shape.soak", Since: since, Max: 2,
+		Name: "shape.soak", Since: since, Max: 2, Instead: `hold("24h", "5k/s")`,
 		Returns: "a list with a stage named steady, preceded by one named up if ramp is set", build: buildSoak,
 		Doc: "A soak test: constant load for a long time, to find leaks and gradual degradation.", Example: `shape.soak("5k/s", "24h")`,
 		Params: []Param{

@@ -224,7 +224,8 @@ var valueTables = []*Builtin{
 	binaryTable(32, "IntegerSerializer"),
 	binaryTable(64, "LongSerializer"),
 
-	sizesTable("sizes.fixed", "A fixed size.", `sizes.fixed("1KiB")`, 1, Param{Name: "size", Type: typeSize, Doc: "the size"}),
+	superseded(`gen.bytes("1KiB")`,
+		sizesTable("sizes.fixed", "A fixed size.", `sizes.fixed("1KiB")`, 1, Param{Name: "size", Type: typeSize, Doc: "the size"})),
 	sizesTable("sizes.uniform", "Uniformly distributed sizes.", `sizes.uniform("100B", "2KiB")`, 2,
 		Param{Name: "smallest", Type: typeSize, Doc: "minimum, inclusive", Example: `"100B"`},
 		Param{Name: "largest", Type: typeSize, Doc: "maximum, inclusive", Example: `"2KiB"`}),
@@ -238,13 +239,14 @@ var valueTables = []*Builtin{
 	sizesTable("sizes.mix", "A weighted mix of sizes.", `sizes.mix({"1KiB": 0.9, "64KiB": 0.1})`, 1,
 		Param{Name: "weights", Type: typeMix, Doc: "sizes and their relative weights", Example: `{"1KiB": 0.9, "64KiB": 0.1}`}),
 
-	keysTable("keys.none", "No keys: the flow's partitioner spreads the records over the partitions.", `produce("orders", key = keys.none())`, 0),
+	superseded(`produce("orders")`, keysTable("keys.none", "No keys: the flow's partitioner spreads the records over the partitions.",
+		`produce("orders", key = keys.none())`, 0)),
 	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.",
 		"keys.sequential()", 1,
 		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None,
 			Doc: "wrap around after this many keys; None: never", Example: "1000000"}, keyFormat),
-	keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.",
-		"keys.round_robin(100000)", 1, keyCount, keyFormat),
+	superseded("keys.sequential(100000)", keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.",
+		"keys.round_robin(100000)", 1, keyCount, keyFormat)),
 	keysTable("keys.uniform", "Uniformly distributed keys.", "keys.uniform(100000)", 1, keyCount, keyFormat),
 	keysTable("keys.zipf", "Zipf-distributed keys: the k-th most popular of n keys has weight 1/k^s.",
 		"keys.zipf(100000, s = 0.99)", 1, keyCount,
@@ -256,15 +258,15 @@ var valueTables = []*Builtin{
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
 			Doc: "fraction of the records that use hot keys", Example: "0.8"}, keyFormat),
-	keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory or a path of --allow-read. Above 64MiB or a million records, it is streamed.",
+	superseded(`gen.file("lib/customers.txt")`, keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory or a path of --allow-read. Above 64MiB or a million records, it is streamed.",
 		`keys.file("lib/customers.txt")`, 1,
 		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader, fileSkip,
 		Param{Name: "column", Type: optional(typeString), Default: starlark.None,
-			Doc: "the key column's header, or its number from 1; None: the whole line", Example: `"customer"`}),
-	keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key. "+
+			Doc: "the key column's header, or its number from 1; None: the whole line", Example: `"customer"`})),
+	superseded(`produce("orders", value = order, key = order["customer"]["id"])`, keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key. "+
 		"With gen.avro and gen.protobuf, the field comes from the JSON before it is encoded, and the key is plain text.",
 		`produce("orders", value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer"))`, 1,
-		Param{Name: "path", Type: typeName, Doc: "field name, with dots for nested fields", Example: `"customer.id"`}),
+		Param{Name: "path", Type: typeName, Doc: "field name, with dots for nested fields", Example: `"customer.id"`})),
 
 	timestampsTable("timestamps.uniform", "Event times that are out of order within a bound.", `timestamps.uniform("-30s", "0s")`, 2,
 		Param{Name: "earliest", Type: typeSigned, Doc: "relative to the send time; the past is negative"},
@@ -281,7 +283,7 @@ var valueTables = []*Builtin{
 // encodedParams are shared by the schema-encoded generators.
 var encodedParams = []Param{
 	{Name: "pool", Type: optional(intRange(1, maxPool)), Default: starlark.None, Example: "1000",
-		Doc: "cycle through this many values, even if IDs then repeat (with gen.now(): only check this many before the run); None: all records of a file or gen.custom, no limit with gen.seq(), gen.uuid(), gen.email(), gen.now() or keys.field, otherwise 1,000"},
+		Doc: "cycle through this many values, even if IDs then repeat (with gen.now(): only check this many before the run); None: all records of a file or gen.custom, no limit with gen.seq(), gen.uuid(), gen.email(), gen.now() or keys.…, otherwise 1,000"},
 	{Name: "subject", Type: optional(typeName), Default: starlark.None,
 		Doc: "subject in the schema registry; None: the topic name followed by -value or -key", Example: `"orders-value"`},
 }
@@ -297,7 +299,7 @@ var (
 	typeKeyCount = intRange(1, math.MaxInt32)
 	keyCount     = Param{Name: "n", Type: typeKeyCount, Doc: "number of keys", Example: "100000"}
 	keyFormat    = Param{Name: "format", Type: choice("format", plan.KeyFormats), Default: starlark.String("text"), Example: `"int64"`,
-		Doc: "how key 7 is written: as key-7, as 7, or in binary as by Kafka's IntegerSerializer or LongSerializer"}
+		Doc: "how key 7 is written: as key-7, as 7, which is a number in JSON, or in binary as by Kafka's IntegerSerializer or LongSerializer"}
 	sizesMax = Param{Name: "max", Type: optional(typeSize), Default: starlark.None,
 		Doc: "clamp larger sizes to this; None: the largest value that fits a batch, or 1KiB for a key", Example: `"64KiB"`}
 )
@@ -323,6 +325,10 @@ func sizesTable(name, doc, example string, positional int, params ...Param) *Bui
 }
 
 func keysTable(name, doc, example string, positional int, params ...Param) *Builtin {
-	return &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
-		Returns: "a key distribution, for produce(key = …)", build: buildKeys}
+	t := &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
+		Returns: "a key, for produce(key = …)", build: buildKeys}
+	if t.index("format") >= 0 {
+		t.Returns = forValue
+	}
+	return t
 }

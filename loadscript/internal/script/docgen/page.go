@@ -3,6 +3,7 @@ package docgen
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -16,7 +17,7 @@ var pageParts = []struct {
 }{
 	{"Scenarios and flows", "A scenario is one load test, and its flows are the producers and consumers. A plain name refers to a topic with the\nbroker's defaults.",
 		language.Scenarios},
-	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.soak(\"1k/s\", \"5m\") + [hold(\"1m\", \"5k/s\")]`.",
+	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.spike(\"1k/s\", \"9k/s\") + [hold(\"1m\", \"5k/s\")]`.",
 		language.Stages},
 	{"Executors, warm-up and clusters", "", language.Executors},
 	{"Values, sizes and keys", "Random values are new in each run, unless a seed is given. The same script, parameters and seed give the same records on any machine.", language.Values},
@@ -69,7 +70,7 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 		if part.text != "" {
 			fmt.Fprintf(w, "%s\n\n", part.text)
 		}
-		for _, t := range part.tables {
+		for _, t := range listed(part.tables) {
 			writeBuiltin(w, t)
 		}
 	}
@@ -95,10 +96,15 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 	pageBlock(w, printTests)
 }
 
+// listed returns the built-ins that the manual shows, which is one for each job.
+func listed(tables []*script.Builtin) []*script.Builtin {
+	return slices.DeleteFunc(slices.Clone(tables), func(t *script.Builtin) bool { return t.Instead != "" })
+}
+
 func pageContents(w io.Writer) {
 	for _, part := range pageParts {
 		var names []string
-		for _, t := range part.tables {
+		for _, t := range listed(part.tables) {
 			names = append(names, fmt.Sprintf("[`%s`](#%s)", t.Name, anchor(t.Name)))
 		}
 		fmt.Fprintf(w, "* **%s**: %s\n", part.title, strings.Join(names, " "))
