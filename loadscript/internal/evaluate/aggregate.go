@@ -1,7 +1,6 @@
 package evaluate
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
@@ -194,7 +194,7 @@ func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 	case "max":
 		out.Value = float64(h.Max())
 	default:
-		q, ok := quantileOf(stat)
+		q, ok := plan.Quantile(stat)
 		if !ok {
 			return false
 		}
@@ -202,13 +202,4 @@ func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 	}
 	out.AtLeast = hist.ClampedAt(h.Count(), h.Clamped(), highest)
 	return true
-}
-
-// quantileOf parses "p99.9" as 0.999.
-func quantileOf(stat string) (q float64, ok bool) {
-	var p float64
-	if _, err := fmt.Sscanf(strings.TrimPrefix(stat, "p"), "%g", &p); err != nil || !strings.HasPrefix(stat, "p") || p <= 0 || p >= 100 {
-		return 0, false
-	}
-	return p / 100, true
 }

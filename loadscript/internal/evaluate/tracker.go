@@ -216,7 +216,7 @@ func (w *tracker) abortReason() string {
 			return "already " + w.format(out.Value)
 		}
 		// A fraction 1-q of all planned records may exceed the limit. Once more have, the rest cannot compensate.
-		if q, ok := quantileOf(w.plan.Stat); ok && w.planned > 0 { // an executor may not know the total in advance
+		if q, ok := plan.Quantile(w.plan.Stat); ok && w.planned > 0 { // an executor may not know the total in advance
 			may, n := (1-q)*max(w.planned, float64(g.latencies.Count())), float64(g.latencies.Count())
 			if now := 1 - may/n; now > 0 && !compare(float64(g.latencies.Quantile(now)), w.plan.Op, limit) {
 				return fmt.Sprintf("more than %s of the %s records have been slower", plan.FormatPercent(1-q),

@@ -121,6 +121,8 @@ func needsNoEscape(p part) bool {
 	switch p := p.(type) {
 	case number, numberedKey, *counter, uuid, unixTime, layout, fraction, *prose:
 		return true
+	case *shiftedTime:
+		return needsNoEscape(p.format)
 	case literal:
 		return bytes.Equal(appendEscaped(nil, p), p)
 	case list:
@@ -223,7 +225,11 @@ func (c compiler) plain(v plan.Value) (part, error) {
 	case plan.ValueUUID:
 		return uuid{}, nil
 	case plan.ValueNow:
-		return compileTime(v.Text)
+		format, err := compileTime(v.Text)
+		if v.Offset == nil {
+			return format, err
+		}
+		return &shiftedTime{format: format, offsets: v.Offset}, err
 	case plan.ValueInt, plan.ValueFloat:
 		if v.Lo > v.Hi {
 			return nil, fmt.Errorf("gen: empty int range from %d to %d", v.Lo, v.Hi)

@@ -75,10 +75,28 @@ func (p unixTime) append(g *Values, dst []byte) []byte {
 type fraction int
 
 func (p fraction) append(g *Values, dst []byte) []byte {
-	unit := int64(time.Second)
+	unit, nanos := int64(time.Second), int64(time.Unix(0, g.nowNs).Nanosecond())
 	for range p {
 		unit /= 10
-		dst = append(dst, byte('0'+g.nowNs/unit%10))
+		dst = append(dst, byte('0'+nanos/unit%10))
 	}
+	return dst
+}
+
+// shiftedTime is the record's time plus an offset.
+type shiftedTime struct {
+	format  part
+	offsets *plan.Timestamps
+	draw    func() time.Duration // nil until the first value, which brings the random source
+}
+
+func (p *shiftedTime) append(g *Values, dst []byte) []byte {
+	if p.draw == nil {
+		p.draw = eventTimes(p.offsets, g.rng)
+	}
+	nowNs := g.nowNs
+	g.nowNs += int64(p.draw())
+	dst = p.format.append(g, dst)
+	g.nowNs = nowNs
 	return dst
 }

@@ -15,7 +15,7 @@ func (c *thresholdChecker) measurable(t *Threshold, m Metric) {
 // unmeasurable returns why a threshold can have no sample, and an example of what works. why is empty if it can have
 // one, or if another check reports the problem.
 func (s *Scenario) unmeasurable(t *Threshold, m Metric) (why, example string) {
-	latency := slices.Equal(m.Stats, latencyStats)
+	latency := m.IsLatency()
 	throughput := slices.Equal(m.Stats, rateStats)
 	readers := slices.DeleteFunc(slices.Clone(s.Consume), func(f Consume) bool {
 		return (t.Group != "" && f.Group != t.Group) || (t.Topic != "" && f.Topic.Name != t.Topic)

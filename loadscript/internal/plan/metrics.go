@@ -1,5 +1,11 @@
 package plan
 
+import (
+	"regexp"
+	"slices"
+	"strconv"
+)
+
 // Unit is the base unit of a metric and of Threshold.Value.
 type Unit string
 
@@ -178,10 +184,21 @@ func (m Metric) HasStat(stat string) bool {
 	if stat == "" {
 		return m.Bare
 	}
-	for _, s := range m.Stats {
-		if s == stat {
-			return true
-		}
+	_, isPercentile := Quantile(stat)
+	return slices.Contains(m.Stats, stat) || (isPercentile && m.IsLatency())
+}
+
+// IsLatency reports whether the metric is a distribution, which has every percentile.
+func (m Metric) IsLatency() bool { return slices.Equal(m.Stats, latencyStats) }
+
+// percentileSyntax has at most two digits before the point, so that p999 is not taken for a percentile.
+var percentileSyntax = regexp.MustCompile(`^p\d\d?(\.\d{1,6})?$`)
+
+// Quantile parses a percentile above 0 and below 100: "p99.5" is 0.995.
+func Quantile(stat string) (q float64, ok bool) {
+	if !percentileSyntax.MatchString(stat) {
+		return 0, false
 	}
-	return false
+	p, _ := strconv.ParseFloat(stat[1:], 64)
+	return p / 100, p > 0
 }

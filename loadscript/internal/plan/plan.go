@@ -236,6 +236,8 @@ type Value struct {
 	Samples bool `json:"samples,omitempty"`
 	// Letters restricts bytes to the letters A to Z.
 	Letters bool `json:"letters,omitempty"`
+	// Offset moves the time of gen.now.
+	Offset *Timestamps `json:"offset,omitempty"`
 	// Key is the distribution of a numbered key.
 	Key *Key `json:"key,omitempty"`
 }

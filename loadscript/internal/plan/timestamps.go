@@ -25,12 +25,25 @@ func (t *Timestamps) Bounds() (earliest, latest time.Duration) {
 	return slices.Min(t.Values), slices.Max(t.Values)
 }
 
-// Problem returns what is wrong with the distribution, or "".
+// maxOffset is how far gen.now can be from the record's time. Nanoseconds since 1970 hold both ends.
+const maxOffset = 36525 * 24 * time.Hour
+
+// Problem returns what is wrong with the distribution as that of record timestamps, or "".
 func (t *Timestamps) Problem() string {
+	if slices.ContainsFunc(t.Values, func(d time.Duration) bool { return d.Abs() > MaxDuration }) {
+		return "timestamps must be within " + FormatDuration(MaxDuration) + " of the send time"
+	}
+	return t.OffsetProblem()
+}
+
+// OffsetProblem returns what is wrong with the distribution as the offset of gen.now, or "".
+func (t *Timestamps) OffsetProblem() string {
 	v := t.Values
 	switch {
-	case slices.ContainsFunc(v, func(d time.Duration) bool { return d.Abs() > MaxDuration }):
-		return "timestamps must be within " + FormatDuration(MaxDuration) + " of the send time"
+	case slices.ContainsFunc(v, func(d time.Duration) bool { return d.Abs() > maxOffset }):
+		return "times must be within 100 years of the send time"
+	case t.Kind == "lognormal" && len(v) == 2 && v[1] < -maxOffset/lognormalTail:
+		return "p99 must be within 10 years of the send time"
 	case t.Kind == "mix" && len(v) == len(t.Weights):
 		return unless(len(v) > 0 && slices.Min(t.Weights) > 0 && slices.Max(t.Weights) < 1e12,
 			"a mix needs at least one time, and each weight must be a number above 0")

@@ -136,7 +136,7 @@ func buildProduce(c *call) (any, error) {
 	}
 	if c.has("value") {
 		p.Value = arg[plan.Value](c, "value")
-		c.noteFileName("value")
+		c.noteFileName("value", "for the records of that file, write gen.file(%s)")
 	}
 	c.completeProducer(p)
 	if p.Key.Kind == "field" && c.has("value") {

@@ -156,6 +156,7 @@ type executor struct {
 	plan.Executor
 	start units.Rate
 	slo   []limit
+	rows  bool // Records is the number of rows of a file
 }
 
 func buildClients(c *call) (any, error) {
@@ -168,12 +169,27 @@ func buildFullSpeed(c *call) (any, error) {
 		InFlight: arg[int](c, "in_flight")}}, nil
 }
 
+// typeRecordCount is a count, or a generator whose rows are counted.
+var typeRecordCount = &argType{name: "count", want: typeCount.want, example: typeCount.example, unpack: func(c *conv, v starlark.Value) any {
+	g, ok := v.(*generator)
+	if !ok {
+		return typeCount.unpack(c, v)
+	}
+	rows := g.plan()
+	if rows.Kind != plan.ValuePool {
+		c.reject(problem{off: -1, msg: g.table.Name + "(…) has no rows to count: pass a number, or the result of gen.file or gen.custom",
+			example: `row = gen.file("users.csv", json = True), and then executor = records(row)`})
+	}
+	return units.Count(rows.Rows())
+}}
+
 func buildRecords(c *call) (any, error) {
 	n := int64(arg[units.Count](c, "n"))
+	_, rows := c.given[0].(*generator)
 	if n == 0 {
 		c.reject("n", "must be at least 1", "", c.table.Example)
 	}
-	return executor{Executor: plan.Executor{Kind: plan.ExecutorRecords, Pos: c.pos, Records: n}}, nil
+	return executor{Executor: plan.Executor{Kind: plan.ExecutorRecords, Pos: c.pos, Records: n}, rows: rows}, nil
 }
 
 func buildFindMaxRate(c *call) (any, error) {

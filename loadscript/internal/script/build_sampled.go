@@ -101,7 +101,7 @@ func schemaFile(c *call, name string) *plan.Schema {
 		return protobufFile(c, "file", name)
 	}
 	var top struct{ Type any }
-	if text, err := schemaText(c, name); err == nil && json.Unmarshal([]byte(text), &top) == nil {
+	if text, err := fileText(c, name); err == nil && json.Unmarshal([]byte(text), &top) == nil {
 		if top.Type == "record" || top.Type == "enum" {
 			return avroFile(c, "file", name)
 		}

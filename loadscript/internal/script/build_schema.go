@@ -66,7 +66,7 @@ func rejectFile(c *call, param, path string, err error) {
 	c.reject(param, fmt.Sprintf("%q %v", diag.Clip(path, 60), err), "", example)
 }
 
-func schemaText(c *call, path string) (string, error) {
+func fileText(c *call, path string) (string, error) {
 	text, err := c.s.dir.content(path)
 	if err == nil {
 		text, err = textfile.Decode(text)
@@ -102,7 +102,7 @@ func avroFile(c *call, param, path string) *plan.Schema {
 		return nil
 	}
 	var err error
-	if s.Text, err = schemaText(c, path); err == nil {
+	if s.Text, err = fileText(c, path); err == nil {
 		_, s.Uses, err = parseAvro(s.Text, references)
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func readReferences(c *call, s *plan.Schema) (parsed []*avro.Schema, ok bool) {
 	pending := slices.Clone(arg[[]reference](c, "references"))
 	for i, r := range pending {
 		var err error
-		if pending[i].text, err = schemaText(c, r.path); err != nil {
+		if pending[i].text, err = fileText(c, r.path); err != nil {
 			rejectFile(c, "references", r.path, err)
 			return nil, false
 		}
@@ -179,7 +179,7 @@ type jsonFiles struct {
 }
 
 func (j jsonFiles) read(name string) (text string, uses []string, err error) {
-	if text, err = schemaText(j.c, path.Join(j.dir, name)); err != nil {
+	if text, err = fileText(j.c, path.Join(j.dir, name)); err != nil {
 		return "", nil, err
 	}
 	if len(text) > schema.MaxText || len(j.done) > maxReferences {
@@ -238,7 +238,7 @@ func descriptorSet(c *call, name, message string) (set []byte, fullName string, 
 		return set, message, nil, err
 	}
 	name = path.Clean(strings.TrimPrefix(name, "//"))
-	text, err := schemaText(c, name)
+	text, err := fileText(c, name)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -310,7 +310,7 @@ func (p *protoFiles) compile(text string) (*proto.File, error) {
 // find reads an import from the file's directory, or from the nearest one above it up to the script's.
 func (p *protoFiles) find(name string) (string, error) {
 	for dir := p.dir; ; dir = path.Dir(dir) {
-		if text, err := schemaText(p.c, path.Join(dir, name)); err == nil || dir == path.Dir(dir) {
+		if text, err := fileText(p.c, path.Join(dir, name)); err == nil || dir == path.Dir(dir) {
 			return text, err
 		}
 	}

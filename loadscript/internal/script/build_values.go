@@ -79,9 +79,34 @@ var builtinPlaceholders = plan.ValueKinds(plan.Predefined)
 // maxPlaceholders limits the distinct {{…}} names in a template.
 const maxPlaceholders = 1000
 
+// templateText returns the text of a template, and the parameter that gave it.
+func templateText(c *call) (text, param string) {
+	const example = `gen.template("order-{{seq}}"), or gen.template(file = "order.xml")`
+	switch {
+	case c.has("text") && c.has("file"):
+		c.reject("file", "the template is given twice: by text and by file", "", example)
+	case c.has("text"):
+		c.noteFileName("text", "for the template in that file, write gen.template(file = %s)")
+		return arg[string](c, "text"), "text"
+	case !c.has("file"):
+		c.reject("", "the template is missing: give its text, or a file", "", example)
+	default:
+		name := arg[string](c, "file")
+		text, err := fileText(c, name)
+		if err != nil {
+			c.reject("file", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", example)
+		}
+		return strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r"), "file"
+	}
+	return "", ""
+}
+
 func buildTemplate(c *call) (any, error) {
-	text, values := arg[string](c, "text"), arg[[]plan.Field](c, "values")
-	c.noteFileName("text")
+	text, param := templateText(c)
+	if len(c.problems) > 0 {
+		return nil, nil
+	}
+	values := arg[[]plan.Field](c, "values")
 	v := plan.Value{Kind: plan.ValueTemplate}
 	var out strings.Builder
 	used := map[string]int{}
@@ -93,7 +118,7 @@ func buildTemplate(c *call) (any, error) {
 		}
 		name, tail, ok := strings.Cut(after, "}}")
 		if !ok || len(used) > maxPlaceholders {
-			c.reject("text", "a {{ has no matching }}", "", c.table.Example)
+			c.reject(param, "a {{ has no matching }}", "", c.table.Example)
 			break
 		}
 		name, rest = strings.TrimSpace(name), tail
@@ -101,7 +126,7 @@ func buildTemplate(c *call) (any, error) {
 		if !seen {
 			leaf, ok := templateValue(name, values)
 			if !ok {
-				rejectPlaceholder(c, name, values)
+				rejectPlaceholder(c, param, name, values)
 				continue
 			}
 			i = len(v.List)
@@ -117,7 +142,7 @@ func buildTemplate(c *call) (any, error) {
 		}
 	}
 	if text == "" {
-		c.reject("text", "must not be empty", "", c.table.Example)
+		c.reject(param, "must not be empty", "", c.table.Example)
 	}
 	if c.has("size") && !v.HasFiller() && len(c.problems) == 0 {
 		c.reject("size", "a template with a size needs a {{filler}} in it", "", `gen.template("{{seq}} {{filler}}", size = "1KiB")`)
@@ -135,7 +160,7 @@ func templateValue(name string, values []plan.Field) (plan.Value, bool) {
 	return plan.Value{Kind: name}, slices.Contains(builtinPlaceholders, name)
 }
 
-func rejectPlaceholder(c *call, name string, values []plan.Field) {
+func rejectPlaceholder(c *call, param, name string, values []plan.Field) {
 	names := slices.Clone(builtinPlaceholders)
 	for _, f := range values {
 		names = append(names, f.Name)
@@ -144,7 +169,7 @@ func rejectPlaceholder(c *call, name string, values []plan.Field) {
 	if n := diag.Nearest(name, names); n != "" {
 		suggest = "{{" + n + "}}"
 	}
-	c.reject("text", fmt.Sprintf("there is no value for {{%s}}", diag.Clip(name, 40)), suggest,
+	c.reject(param, fmt.Sprintf("there is no value for {{%s}}", diag.Clip(name, 40)), suggest,
 		fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, diag.Clip(name, 40)))
 }
 
@@ -291,7 +316,10 @@ func buildFloat(c *call) (any, error) {
 }
 
 func buildNow(c *call) (any, error) {
-	v := plan.Value{Kind: plan.ValueNow, Text: arg[string](c, "format")}
+	v := plan.Value{Kind: plan.ValueNow, Text: arg[string](c, "format"), Offset: arg[*plan.Timestamps](c, "offset")}
+	if v.Offset != nil && v.Offset.OffsetProblem() != "" {
+		c.reject("offset", v.Offset.OffsetProblem(), "", `gen.now("%Y-%m-%d", offset = "30d")`)
+	}
 	if err := gen.CheckTimeFormat(v.Text); err != nil {
 		c.reject("format", err.Error(), "", c.table.Example)
 	}

@@ -15,10 +15,10 @@ var (
 	placeholder = regexp.MustCompile(`\{\{ *[A-Za-z_$][\w.]* *\}\}`)
 )
 
-// noteFileName notes a string argument that looks like the name of a file.
-func (c *call) noteFileName(param string) {
+// noteFileName notes a string argument that looks like the name of a file. The name replaces the verb in advice.
+func (c *call) noteFileName(param, advice string) {
 	if text, ok := c.given[c.table.index(param)].(starlark.String); ok && fileName.MatchString(string(text)) {
-		c.s.note(c.argPos(param, -1), fmt.Sprintf("%s is sent as this text: for the records of that file, write gen.file(%[1]s)", text))
+		c.s.note(c.argPos(param, -1), fmt.Sprintf("%s is sent as this text: "+advice, text, text))
 	}
 }
 
@@ -27,7 +27,7 @@ func (c *call) notePlaceholders(name string, v plan.Value) {
 	const records = 10
 	for _, record := range v.Pool[:min(len(v.Pool), records)] {
 		if found := placeholder.Find(record); found != nil {
-			c.s.note(c.pos, fmt.Sprintf("%s: %s is sent as it is: only gen.template replaces placeholders, in a text of the script", name, found))
+			c.s.note(c.pos, fmt.Sprintf("%s: %s is sent as it is: to replace placeholders, write gen.template(file = %[1]q)", name, found))
 			return
 		}
 	}

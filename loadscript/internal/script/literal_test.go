@@ -10,7 +10,7 @@ import (
 func TestTextThatIsSentLiterallyIsNoted(t *testing.T) {
 	for value, want := range map[string]string{
 		`"order.json"`:              `gen.file("order.json")`,
-		`gen.template("order.xml")`: `gen.file("order.xml")`,
+		`gen.template("order.xml")`: `gen.template(file = "order.xml")`,
 		`gen.file("template.json")`: "{{uuid}} is sent as it is",
 		`gen.file("nested.json")`:   "",
 		`"example.com"`:             "",

@@ -164,3 +164,22 @@ func TestAllowRead(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordsCountsRows(t *testing.T) {
+	const rows = "row = gen.custom(lambda i: i + 1, pool = 7)\n"
+	list := scenariosOf(t, rows+`
+scenario("fast", produce("t", value = row), executor = records(row))
+scenario("paced", produce("t", value = row), executor = records(row), rate = "5/s")`)
+	if fast, paced := list[0], list[1]; fast.Executor.Records != 7 || paced.Count != 7 || fast.SendsProbes(0) || paced.SendsProbes(0) {
+		t.Errorf("got %d and %d records, want 7 without probes", fast.Executor.Records, paced.Count)
+	}
+	for args, want := range map[string]string{
+		`produce(["a", "b"], value = row), executor = records(row)`: "a scenario of its own",
+		`produce("a"), executor = records(gen.uuid())`:              "has no rows to count",
+	} {
+		_, err := Load(t.Context(), Options{Path: "x.star", Source: []byte(rows + `scenario("s", ` + args + ")")})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", args, err, want)
+		}
+	}
+}

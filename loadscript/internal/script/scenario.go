@@ -104,6 +104,10 @@ func addFlow(s *plan.Scenario, f flow) {
 func addSchedule(c *call, s *plan.Scenario) {
 	stages, rate, duration := c.has("stages"), c.has("rate"), c.has("duration")
 	const either = `stages = [hold("30s", "2k/s")], or rate = "2k/s", duration = "30s"`
+	if arg[executor](c, "executor").rows && len(s.Produce) > 1 {
+		c.reject("executor", fmt.Sprintf("%d produce flows would divide the count of rows among them: give each flow a scenario of its own", len(s.Produce)),
+			"", `scenario("payments", produce("payments", value = row), executor = records(row), beside = "orders")`)
+	}
 	if e := arg[executor](c, "executor"); e.Records > 0 && rate && !stages && !duration {
 		r, _ := inRecords(c, s, arg[units.Rate](c, "rate"), "rate")
 		if r == 0 && len(c.problems) == 0 && !c.broken {

@@ -142,7 +142,8 @@ var executorTables = []*Builtin{
 	{
 		Name: "records", Since: since, Max: 1, Returns: "an executor, for scenario(executor = …)", build: buildRecords,
 		Doc: "Produces a fixed number of records, at the scenario's rate or else as fast as possible.", Example: `records("1M")`,
-		Params: []Param{{Name: "n", Type: typeCount, Doc: "number of records, all producers together", Example: `"1M"`}},
+		Params: []Param{{Name: "n", Type: typeRecordCount, Example: `"1M"`,
+			Doc: "number of records, all producers together; or the gen.file(…) or gen.custom(…) of the scenario's only flow, to send each row once"}},
 	},
 	{
 		Name: "find_max_rate", Since: since, Max: 1, Returns: "an executor, for scenario(executor = …)", build: buildFindMaxRate,

@@ -43,11 +43,13 @@ var valueTables = []*Builtin{
 		Doc:     "Text with placeholders. {{name}} is replaced by the value of that name; {{seq}}, {{uuid}} and {{now}} are built in.",
 		Example: `gen.template("{{seq}},{{now}},{{country}}", {"country": gen.pick(["de", "fr", "jp"])})`,
 		Params: []Param{
-			{Name: "text", Type: typeString, Doc: "the template", Example: `"{{seq}},{{now}}"`},
+			{Name: "text", Type: optional(typeString), Default: starlark.None, Doc: "the template; None: read file", Example: `"{{seq}},{{now}}"`},
 			{Name: "values", Type: typeNamedValues, Default: starlark.NewDict(0), Doc: "generators or constants by name",
 				Example: `{"country": gen.pick(["de", "fr"])}`},
 			{Name: "size", Type: optional(typeSizes), Default: starlark.None,
 				Doc: "total size, reached by padding a gen.filler(); None: no padding"},
+			{Name: "file", Type: optional(typeString), Default: starlark.None, Since: "0.9", Example: `"lib/order.xml"`,
+				Doc: "a text file that holds the template, relative to the script's directory; its last line break is dropped"},
 		},
 	},
 	{
@@ -157,7 +159,9 @@ var valueTables = []*Builtin{
 		Doc: "The record's time in UTC: when it is sent, or its event time with produce(timestamp = …).", Example: `gen.now("unix_ms")`,
 		Params: []Param{{Name: "format", Type: optional(typeString), Default: starlark.None, Example: `"unix_ms"`,
 			Doc: `"unix", "unix_ms", "unix_us" or "unix_ns" for a number, or strftime directives as in "%Y-%m-%d %H:%M:%S.%f", ` +
-				"where %f is microseconds and %L milliseconds; None: RFC 3339 with microseconds"}},
+				"where %f is microseconds and %L milliseconds; None: RFC 3339 with microseconds"},
+			{Name: "offset", Type: optional(typeTimestamps), Default: starlark.None, Since: "0.9", Example: `"30d"`,
+				Doc: `added to that time: a duration such as "30d" or "-1h", or timestamps.… for a random one; at most 100 years`}},
 	},
 	leafTable("gen.filler", "Text like that of gen.text, which brings the enclosing gen.json or gen.template to its size.",
 		`gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`),

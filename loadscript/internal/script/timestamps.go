@@ -23,7 +23,7 @@ var (
 
 func timestampsTable(name, doc, example string, positional int, params ...Param) *Builtin {
 	return &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
-		Returns: "a distribution of event times, for produce(timestamp = …)", build: buildTimestamps}
+		Returns: "a distribution of times, for produce(timestamp = …) or gen.now(offset = …)", build: buildTimestamps}
 }
 
 func buildTimestamps(c *call) (any, error) {
@@ -37,7 +37,7 @@ func buildTimestamps(c *call) (any, error) {
 		}
 	}
 	t.Kind = kind
-	if problem := t.Problem(); problem != "" {
+	if problem := t.OffsetProblem(); problem != "" {
 		c.reject(c.table.Params[0].Name, problem, "", c.table.Example)
 	}
 	return t, nil

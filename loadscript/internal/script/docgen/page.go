@@ -152,7 +152,7 @@ func pageMetrics(w io.Writer) {
 A threshold is "metric.statistic comparison value", with one of `+"`< <= > >=`"+`; "(none)" means that the statistic may be
 omitted. Some metrics accept a topic or group label: `+
 		"`produce.latency.p99{topic=payments} < 50ms`, `consume.lag.max{group=billing} < 50k`"+`.
-trend() and steady() need a metric with a per-second series.
+A latency has any percentile, such as p75 or p99.5. trend() and steady() need a metric with a per-second series.
 
 | metric | unit | statistics | labels | series | description |
 |---|---|---|---|---|---|

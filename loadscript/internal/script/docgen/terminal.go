@@ -267,7 +267,7 @@ the time outside faults, and trend(…) limits a slope. Some metrics accept a to
 	fmt.Fprint(w, table.Render(width(w)))
 	latency, _ := plan.LookupMetric("produce.latency")
 	printProse(w, "\nLatency statistics: "+strings.Join(latency.Stats, " ")+
-		". (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n")
+		",\nand any other percentile, such as p75 or p99.5. (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n")
 }
 
 func printParams(w io.Writer) {

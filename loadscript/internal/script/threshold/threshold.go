@@ -9,7 +9,6 @@ package threshold
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -295,17 +294,12 @@ func badStat(m plan.Metric, stat, text string, start, end int) *Error {
 		return err
 	}
 	err.Msg = fmt.Sprintf("%s has no statistic %q; it has %s", m.Name, diag.Clip(stat, 30), strings.Join(m.Stats, ", "))
+	if m.IsLatency() {
+		err.Msg += ", and any other percentile, such as p75 or p99.5"
+	}
 	aliases := map[string]string{"avg": "mean", "average": "mean", "median": "p50", "p999": "p99.9", "p9999": "p99.99", "maximum": "max",
 		"minimum": "min", "worst": "max", "p99_9": "p99.9", "p100": "max", "p0": "min"}
 	n := aliases[strings.ToLower(stat)]
-	if p := percentile(stat); p > 0 {
-		n = ""
-		for _, have := range m.Stats {
-			if q := percentile(have); q > 0 && (n == "" || math.Abs(q-p) < math.Abs(percentile(n)-p)) {
-				n = have
-			}
-		}
-	}
 	if !slices.Contains(m.Stats, n) {
 		n = diag.Nearest(stat, m.Stats)
 	}
@@ -418,14 +412,4 @@ func (e *Expr) readUnit(value string, m plan.Metric) *units.Error {
 		e.Value = float64(n)
 		return units.AsError(err)
 	}
-}
-
-// percentile returns the number in a statistic such as "p98", or 0 for any other.
-func percentile(stat string) float64 {
-	digits, ok := strings.CutPrefix(stat, "p")
-	p, err := strconv.ParseFloat(digits, 64)
-	if !ok || err != nil || p >= 100 {
-		return 0
-	}
-	return p
 }
