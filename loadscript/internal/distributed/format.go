@@ -3,6 +3,7 @@ package distributed
 import (
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
@@ -78,6 +79,8 @@ type endLine struct {
 }
 
 type flowResult struct {
+	Inspection evaluate.Inspection `json:"inspection,omitzero"`
+
 	Delivered  int64      `json:"delivered"`
 	Bytes      int64      `json:"bytes"`
 	Rebalances [][2]int64 `json:"rebalances,omitempty"`

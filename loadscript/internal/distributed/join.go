@@ -149,6 +149,7 @@ func (g *merger) joinConsumers(o *evaluate.Outcome, ledgers map[string]*ledger.T
 		c := evaluate.Consumer{Plan: flow, Verified: ledgers[flow.Topic.Name].Find(workload.ConsumerName(flow)).Count()}
 		for _, e := range g.ends {
 			c.Delivered, c.Bytes = c.Delivered+e.Flows[n].Delivered, c.Bytes+e.Flows[n].Bytes
+			c.Inspection.Add(e.Flows[n].Inspection)
 			if list := e.Flows[n].Rebalances; len(list) > len(c.Rebalances) { // every member sees every rebalance
 				c.Rebalances = nil
 				for _, r := range list {

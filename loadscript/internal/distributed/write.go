@@ -93,7 +93,7 @@ func (w *Writer) End(scenario int, f Final) {
 		e.LoadNs = int64(f.Schedule.Plan.Duration())
 	}
 	for _, c := range o.Consumers {
-		flow := flowResult{Delivered: c.Delivered, Bytes: c.Bytes}
+		flow := flowResult{Delivered: c.Delivered, Bytes: c.Bytes, Inspection: c.Inspection}
 		for _, r := range c.Rebalances {
 			flow.Rebalances = append(flow.Rebalances, [2]int64{int64(r.At), int64(r.Took)})
 		}

@@ -41,6 +41,9 @@ func (f *consumeFlow) awaitStart(ctx context.Context) bool {
 	if !f.run.schedule.ConsumeOnly() {
 		f.catchUp.measure.Do(f.measureBacklog)
 	}
+	if f.plan.ByTimestamp {
+		f.inspector.skipWaiting(ctx)
+	}
 	f.checkCaughtUp()
 	return true
 }

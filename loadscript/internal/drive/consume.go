@@ -42,6 +42,7 @@ type consumeFlow struct {
 	bytes     atomic.Int64 // value bytes delivered
 	started   atomic.Bool  // preparation has finished
 	catchUp   catchUp
+	inspector *inspector                            // nil unless the flow checks content or measures by timestamp
 	process   *pipeline                             // nil if the flow only consumes
 	share     *ledger.ShareGroup                    // nil unless the flow is a share group
 	leaders   atomic.Pointer[kadm.PartitionDetails] // a share group's partitions, as last polled
@@ -110,6 +111,9 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool)
 			return fmt.Errorf("%w: looking up the start offsets of %s in %s: %w", kclient.ErrUnreachable, f.name(), flow.Topic.Name, err)
 		}
 		f.measureBacklog()
+		if f.inspector, err = newInspector(f); err != nil {
+			return err
+		}
 		if flow.Process != nil {
 			var err error
 			if f.process, err = newPipeline(f, s.topics[flow.Process.To.Name]); err != nil {
@@ -260,6 +264,9 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 	}
 	f.delivered.Add(1)
 	f.bytes.Add(int64(len(r.Value)))
+	if f.inspector != nil {
+		f.inspector.inspect(r, r.Offset+base, stamp, nowNs, e2e)
+	}
 	if first && f.limiter == nil && !f.catchingUp() { // otherwise the latency says nothing about the cluster
 		latency := time.Duration(nowNs - stamp.IntendedNs)
 		e2e.Record(f.run.schedule.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), latency)

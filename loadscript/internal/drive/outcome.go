@@ -28,6 +28,9 @@ func (f *consumeFlow) outcome() evaluate.Consumer {
 		Plan: f.plan, Delivered: f.delivered.Load(), Bytes: f.bytes.Load(), Verified: f.reader.Count(),
 		Backlog: f.catchUp.size.Load(), BacklogLeft: f.backlog(), CatchUp: time.Duration(f.catchUp.took.Load()),
 	}
+	if f.inspector != nil {
+		c.Inspection = f.inspector.result()
+	}
 	if f.process != nil {
 		c.Processed, c.Unprocessed = f.process.total(), f.behind()
 	}

@@ -44,7 +44,7 @@ func (s *scenario) openReplies(ctx context.Context) error {
 // probe tracks a probe record and returns it.
 func (rs replyReaders) probe(rec *kgo.Record) *kgo.Record {
 	for _, r := range rs {
-		request := r.rules.Request(r.run.parts(rec))
+		request := r.rules.Request(r.run.parts(rec, r.requestDecoder))
 		if request.Want > 0 {
 			r.probes.Add(1)
 		}
@@ -79,13 +79,14 @@ func (rs replyReaders) awaitProbes(ctx context.Context) (notes []string, err err
 
 // request tracks a record that is about to be sent.
 func (rs replyReaders) request(rec *record, now time.Duration) {
-	clock, parts := rec.shard.run.clocks.Load, rec.shard.run.parts(&rec.kafka)
+	// All readers of a shard have one request topic, and so one decoder.
+	clock, parts := rec.shard.run.clocks.Load, rec.shard.run.parts(&rec.kafka, rs[0].requestDecoder)
 	rec.requests = rec.requests[:0]
 	for _, r := range rs {
 		request := r.rules.Request(parts)
 		request.Slot, request.Intended = rec.slot, clock.Unix(rec.intended)
 		rec.requests = append(rec.requests, r.matcher.Request(request, clock.Unix(now)))
-		r.checkDecoded(parts)
+		r.checkDecoded(parts, false)
 	}
 }
 

@@ -1,7 +1,9 @@
 package drive
 
 import (
+	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -14,20 +16,24 @@ import (
 // its subject under the default strategy, and header is as for schema.ReadFrame. It must be safe for concurrent use.
 type Decode func(subject string, data, header []byte) ([]byte, error)
 
-var errNoRegistry = errors.New("the value starts with a schema ID: pass --schema-registry")
+var (
+	errNoRegistry = errors.New("the value starts with a schema ID: pass --schema-registry")
+	errNoSchema   = errors.New(`the value is not JSON: for Protobuf or Avro without a schema ID, set schema = "FILE"`)
+)
 
-// recordParts is a request or a reply as a reply.Record. It decodes the value at most once, and only if that is needed.
+// recordParts is a Kafka record as a reply.Record. It decodes the value at most once, and only if that is needed.
 type recordParts struct {
 	*kgo.Record
 	topic  string
-	decode Decode // Nil without a registry.
+	decode Decode      // Nil without a registry.
+	bare   gen.Decoder // Nil unless the script gives the schema of values without a schema ID.
 
 	document []byte
 	err      error // Why a field could not be read.
 }
 
-func (x *execution) parts(rec *kgo.Record) *recordParts {
-	return &recordParts{Record: rec, topic: rec.Topic, decode: x.opts.Decode}
+func (x *execution) parts(rec *kgo.Record, bare gen.Decoder) *recordParts {
+	return &recordParts{Record: rec, topic: rec.Topic, decode: x.opts.Decode, bare: bare}
 }
 
 // Part implements reply.Record.
@@ -38,12 +44,33 @@ func (r *recordParts) Part(l plan.Locator) []byte {
 	case "key":
 		return r.whole(r.topic+"-key", r.Key, schema.KeyHeader)
 	case "value":
+		if r.bare != nil {
+			return r.valueJSON()
+		}
 		return r.whole(r.topic+"-value", r.Value, schema.ValueHeader)
 	}
-	if r.document == nil && r.err == nil {
+	field := gen.Select(r.valueJSON(), l.Name)
+	if field == nil && r.err == nil && isBinary(r.document) {
+		r.err = errNoSchema
+	}
+	return field
+}
+
+// valueJSON returns the decoded value. It is nil for a tombstone, and after an error.
+func (r *recordParts) valueJSON() []byte {
+	switch {
+	case r.document != nil || r.err != nil || r.Value == nil:
+	case r.bare != nil:
+		r.document, r.err = r.bare.Decode(nil, r.Value)
+	default:
 		r.document, r.err = r.toJSON(r.topic+"-value", r.Value, schema.ValueHeader)
 	}
-	return gen.Select(r.document, l.Name)
+	return r.document
+}
+
+// isBinary reports whether data has a control character, as nearly all Protobuf and Avro values do, and is not JSON.
+func isBinary(data []byte) bool {
+	return slices.ContainsFunc(data, func(b byte) bool { return b < ' ' }) && !json.Valid(data)
 }
 
 // ID returns the correlation ID, which the other record has at peer. A header has no schema, so a key that is copied to

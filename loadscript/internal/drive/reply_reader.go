@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -33,6 +34,10 @@ type replyReader struct {
 	probes    atomic.Int64              // probe requests that expect a reply
 	denied    atomic.Pointer[error]     // an authorization error, which waiting does not resolve
 	sampled   reply.Counts              // totals at the last sample; used only by the sampler
+
+	// These decode the values that have no schema ID, and are nil otherwise. replyDecoders is by output.
+	requestDecoder gen.Decoder
+	replyDecoders  []gen.Decoder
 }
 
 // newReplyReader starts reading the flow's topics at their current ends.
@@ -42,6 +47,15 @@ func newReplyReader(ctx context.Context, run *execution, flow *plan.Replies) (_ 
 		matcher: reply.NewMatcher(flow.Name(), run.metrics.SlotCount(), flow.Timeout, reply.MaxTracked),
 	}
 	r.matcher.ExpectsNone = flow.ExpectsNone()
+	r.replyDecoders = make([]gen.Decoder, len(flow.Topics()))
+	if r.replyDecoders[0], err = gen.NewDecoder(flow.Schema); err != nil {
+		return nil, err
+	}
+	if run.opts.Decode == nil {
+		if r.requestDecoder, err = gen.NewDecoder(run.plan.RequestSchema(flow)); err != nil {
+			return nil, err
+		}
+	}
 	from := map[string]map[int32]kgo.Offset{}
 	for _, topic := range flow.Topics() {
 		ends, err := r.endOffsets(ctx, topic)
@@ -89,7 +103,7 @@ func (r *replyReader) endOffsets(ctx context.Context, topic string) (ends []int6
 
 // read passes replies to the matcher until the client is closed.
 func (r *replyReader) read(ctx context.Context, record func(slot int, latency time.Duration)) {
-	topics := r.plan.Topics()
+	topics, readable := r.plan.Topics(), false
 	for {
 		fetches := r.client.PollFetches(ctx)
 		if fetches.IsClientClosed() {
@@ -109,21 +123,25 @@ func (r *replyReader) read(ctx context.Context, record func(slot int, latency ti
 			if rec.Attrs.IsControl() {
 				return
 			}
-			parts := r.run.parts(rec)
-			if got, ok := r.rules.Reply(slices.Index(topics, rec.Topic), parts); ok {
+			output := slices.Index(topics, rec.Topic)
+			parts := r.run.parts(rec, r.replyDecoders[output])
+			if got, ok := r.rules.Reply(output, parts); ok {
 				got.Partition, got.Offset = rec.Partition, rec.Offset
 				if slot, latency, answered := r.matcher.Reply(got, now); answered {
 					record(slot, latency)
 				}
 			}
-			r.checkDecoded(parts)
+			// Once a reply was readable, the format is right, and binary values are those of other clients.
+			readable = readable || (parts.document != nil && parts.err == nil)
+			r.checkDecoded(parts, !readable && output == 0)
 		})
 	}
 }
 
-// checkDecoded counts a record if one of its fields was needed and could not be read.
-func (r *replyReader) checkDecoded(parts *recordParts) {
-	if parts.err != nil {
+// checkDecoded counts a record if one of its fields was needed and could not be read. A binary value without a
+// schema counts only if the format is in doubt.
+func (r *replyReader) checkDecoded(parts *recordParts, formatInDoubt bool) {
+	if parts.err != nil && (formatInDoubt || !errors.Is(parts.err, errNoSchema)) {
 		r.matcher.Undecodable(parts.topic, parts.err)
 	}
 }

@@ -44,6 +44,8 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 			Detail: "implied: after the last stage every record is acknowledged and consumed",
 		})
 	}
+	r.Thresholds = append(r.Thresholds, ev.impliedContent()...)
+	r.Notes = append(r.Notes, ev.outcome.Consumers.clockNotes()...)
 	acked := map[string]int64{}
 	for _, v := range r.Ledger {
 		acked[v.Topic] = v.Acked

@@ -58,6 +58,8 @@ type Consumer struct {
 	Verified         int64 // the run's own records, as the ledger counts them
 	Rebalances       []Rebalance
 
+	Inspection Inspection
+
 	Processed, Unprocessed int64 // for a processing flow
 
 	Backlog, BacklogLeft int64         // see plan.Scenario.CatchesUp: offsets at the start, and those still unread

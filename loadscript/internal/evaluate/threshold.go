@@ -79,7 +79,7 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		w.windowResult(&out)
 		return out
 	}
-	known, why := true, ""
+	known, why, examples := true, "", ev.replyExamples(t.Metric)
 	lo, hi := ev.slots(t)
 	switch {
 	case t.Metric == "produce.unavailable":
@@ -96,6 +96,8 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		} else {
 			why = "the backlog was not fully read when the run ended"
 		}
+	case plan.CountsDeliveries(t.Metric):
+		out.Value, examples = ev.outcome.Consumers.deliveryCount(t)
 	case strings.HasPrefix(t.Metric, "share."):
 		out.Value = ev.shareStat(t)
 	case t.Metric == "rebalance.duration":
@@ -137,7 +139,7 @@ func (ev *Evaluator) result(r *report.Scenario, w *tracker) report.Threshold {
 		out.Detail = fmt.Sprintf("only %d samples: %s means little", out.Samples, t.Stat)
 	}
 	if !out.Pass {
-		out.Examples = ev.replyExamples(t.Metric)
+		out.Examples = examples
 	}
 	if math.IsInf(out.Value, 0) {
 		out.Value = -1 // JSON has no infinity

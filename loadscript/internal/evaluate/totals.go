@@ -45,7 +45,7 @@ func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
 		for _, row := range r.Series {
 			out.Lag = max(out.Lag, row.Lags[p.Group])
 		}
-		if p.E2E != nil && !ev.schedule.ConsumeOnly() {
+		if p.E2E != nil && ev.measuresEndToEnd() {
 			e2e := report.NewLatency(p.E2E.Whole())
 			out.E2E = &e2e
 		}
@@ -198,6 +198,11 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 	}
 }
 
+// measuresEndToEnd reports whether the scenario's consumers can have samples of e2e.latency.
+func (ev *Evaluator) measuresEndToEnd() bool {
+	return !ev.schedule.ConsumeOnly() || ev.plan.MeasuresByTimestamp()
+}
+
 // latencies fills in the latency metrics and their percentile curves.
 func (ev *Evaluator) latencies(r *report.Scenario) {
 	for _, m := range []struct {
@@ -211,7 +216,7 @@ func (ev *Evaluator) latencies(r *report.Scenario) {
 		// a closed model has no intended times
 		{"produce.delay", ev.metrics.Delay, len(ev.plan.Produce) > 0 && !ev.schedule.Closed()},
 		{"process.latency", ev.metrics.Process, ev.metrics.Process != nil},
-		{"e2e.latency", ev.metrics.E2E, len(ev.plan.Consume) > 0 && !ev.schedule.ConsumeOnly()},
+		{"e2e.latency", ev.metrics.E2E, len(ev.plan.Consume) > 0 && ev.measuresEndToEnd()},
 	} {
 		if !m.have {
 			continue

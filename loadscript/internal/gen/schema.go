@@ -32,6 +32,22 @@ func newEncoder(s *plan.Schema) (schema.Encoder, error) {
 	return parsed.NewEncoder(avro.Plain), nil
 }
 
+// Decoder converts a binary value without a schema ID to JSON. It is safe for concurrent use.
+type Decoder interface {
+	Decode(dst, body []byte) ([]byte, error)
+}
+
+// NewDecoder returns the decoder of an Avro or Protobuf schema, or nil if s is nil.
+func NewDecoder(s *plan.Schema) (Decoder, error) {
+	switch {
+	case s == nil:
+		return nil, nil
+	case s.Kind == "protobuf":
+		return parseProtobuf(s)
+	}
+	return parseAvro(s)
+}
+
 func shapeOf(s *plan.Schema) (*shape.Shape, error) {
 	switch s.Kind {
 	case "protobuf":

@@ -22,7 +22,17 @@ func (s *Scenario) unmeasurable(t *Threshold, m Metric) (why, example string) {
 	})
 	noReader := func(is func(Consume) bool) bool { return len(readers) > 0 && !slices.ContainsFunc(readers, is) }
 	idle := func(st Stage) bool { return st.Name == t.During && st.From == 0 && st.To == 0 }
+	searches := s.Executor != nil && s.Executor.Kind == ExecutorFindMaxRate
 	switch {
+	case m.Name == "e2e.latency" && slices.ContainsFunc(readers, func(f Consume) bool { return f.ByTimestamp }):
+		return "", ""
+	case m.Name == "e2e.latency" && len(s.Produce) == 0 && s.PeakRate() == 0 && len(readers) > 0:
+		return fmt.Sprintf("%q has no producer, and the records of others count only if a consumer goes by their timestamps", s.Name),
+			`consume("orders", start = "latest", latency = "timestamp")`
+	case CountsDeliveries(m.Name) && (t.Window > 0 || t.During != "" || t.OutsideFaults || t.Abort || searches):
+		return "it has one value for the scenario, so window, during, outside_faults, abort and find_max_rate do not apply", fmt.Sprintf("%q", t.Expr)
+	case m.Name == "consume.wrong" && noReader(func(f Consume) bool { return f.ChecksContent() }):
+		return "it needs a consumer with expect or schema", `consume("orders", expect = ["value.id exists"])`
 	case len(s.Produce) == 0 && s.PeakRate() == 0 && (latency || (throughput && !m.Reads)):
 		return fmt.Sprintf("it covers only the scenario's own records, and %q has no producer", s.Name),
 			`scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`
@@ -35,7 +45,7 @@ func (s *Scenario) unmeasurable(t *Threshold, m Metric) (why, example string) {
 	case m.Writes && len(s.Processes()) > 0 && noReader(func(f Consume) bool { return f.Process != nil }):
 		return fmt.Sprintf("group %q has no process(…)", t.Group), `"e2e.latency.p99 < 1s"`
 	case m.Name == "e2e.latency" && noReader(s.measuresEndToEnd):
-		return "it needs a consumer without a rate, on a topic that the scenario writes", `"consume.lag.max < 50k"`
+		return `it needs a consumer without a rate, on a topic that the scenario writes or with latency = "timestamp"`, `"consume.lag.max < 50k"`
 	case latency && t.During != "" && s.OwnRate() == 0 && slices.ContainsFunc(s.Stages, idle):
 		return fmt.Sprintf("a record counts in the stage in which it was due, and stage %q sends none", t.During), ""
 	case t.Window > 0 && slices.Equal(m.Stats, longestStats):

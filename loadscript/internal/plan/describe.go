@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -190,6 +191,13 @@ func (c Consume) describe() string {
 	if c.Late {
 		s += ", starts after " + FormatDuration(c.StartAfter)
 	}
+	if c.ByTimestamp {
+		s += ", latency from record timestamps"
+	}
+	if c.Schema != nil {
+		s += ", values in " + cmp.Or(c.Schema.Message, c.Schema.Kind)
+	}
+	s += describeConditions("expecting", c.Expect)
 	switch c.Commit.Kind {
 	case "every":
 		s += ", commits every " + FormatDuration(c.Commit.Every)

@@ -110,6 +110,14 @@ func (s *Scenario) FitCount() {
 // CatchesUp reports whether a consume flow begins with a backlog, and consume.catch_up measures how it reads that.
 func (s *Scenario) CatchesUp(c *Consume) bool { return c.Late || len(s.Produce) == 0 }
 
+// ChecksContent reports whether the flow judges each record, and counts the failures in consume.wrong.
+func (c *Consume) ChecksContent() bool { return len(c.Expect) > 0 || c.Schema != nil }
+
+// MeasuresByTimestamp reports whether a consume flow measures e2e.latency from record timestamps.
+func (s *Scenario) MeasuresByTimestamp() bool {
+	return slices.ContainsFunc(s.Consume, func(c Consume) bool { return c.ByTimestamp })
+}
+
 // SendsRowsOnce reports whether produce flow i takes its keys or values from a file or another list, and ends before
 // it has sent each entry twice.
 func (s *Scenario) SendsRowsOnce(i int) bool {

@@ -54,7 +54,7 @@ var metrics = []Metric{
 	{Name: "produce.delay", Unit: UnitDuration, Stats: latencyStats, PerSecond: true, Topics: true,
 		Doc: "from the intended to the actual send time: how far the generator was behind schedule"},
 	{Name: "e2e.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, PerSecond: true, Topics: true, Groups: true,
-		Doc: "from the intended send time to delivery at a consumer"},
+		Doc: "from the intended send time to delivery at a consumer; with consume(latency = \"timestamp\"), from the timestamp of another producer's record"},
 	{Name: "produce.rate", Unit: UnitRate, Stats: rateStats, Bare: true, PerSecond: true, Topics: true,
 		Doc: "acknowledged records per second; min is the slowest whole second"},
 	{Name: "consume.rate", Watched: true, Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, PerSecond: true, Topics: true, Groups: true,
@@ -63,6 +63,10 @@ var metrics = []Metric{
 		Doc: "bytes of acknowledged values per second"},
 	{Name: "consume.bytes", Unit: UnitBytesRate, Stats: rateStats, Bare: true, Reads: true, Topics: true, Groups: true,
 		Doc: "bytes of delivered values per second"},
+	{Name: "consume.records", Unit: UnitCount, Bare: true, Reads: true, Topics: true, Groups: true,
+		Doc: "records delivered in the whole scenario, from any producer, including a backlog and the warm-up"},
+	{Name: "consume.wrong", Unit: UnitCount, Bare: true, Reads: true, Topics: true, Groups: true,
+		Doc: "delivered records that fail the expect or the schema of consume(…); the default threshold is \"consume.wrong <= 0\""},
 	{Name: "consume.lag", Watched: true, Unit: UnitCount, Stats: []string{"max"}, Reads: true, Groups: true, PerSecond: true,
 		Doc: "records between a consumer's position and the log end offset, including records from other producers and from before the run"},
 	{Name: "consume.lag_time", Watched: true, Unit: UnitDuration, Stats: []string{"max"}, Groups: true,
@@ -159,6 +163,9 @@ func (s *Scenario) HasFlowsFor(m Metric) bool {
 
 // CountsReplies reports whether the metric is a count of failed replies, which only grows during a run.
 func (m Metric) CountsReplies() bool { return m.Replies && m.Unit == UnitCount }
+
+// CountsDeliveries reports whether the named metric is a total of the consume flows, which has one value per scenario.
+func CountsDeliveries(name string) bool { return name == "consume.records" || name == "consume.wrong" }
 
 // MeasuresSpeed reports whether the named metric is a latency, a throughput, or a count of delayed records.
 func MeasuresSpeed(name string) bool {

@@ -179,6 +179,12 @@ type Consume struct {
 	Share      *Share        `json:"share,omitempty"`     // nil: not a share group
 	ClientID   string        `json:"client_id,omitempty"` // empty: loadscript's own
 	Fetch      Fetch         `json:"fetch,omitzero"`
+
+	// ByTimestamp counts the records of other producers in e2e.latency, from their Kafka timestamps.
+	ByTimestamp bool `json:"by_timestamp,omitempty"`
+	// Expect is what each record must meet. If Schema is set, each value must also decode with it, without a schema ID.
+	Expect []Condition `json:"expect,omitempty"`
+	Schema *Schema     `json:"schema,omitempty"`
 }
 
 // Watch is an external consumer group. The run measures it from its commits and never modifies it.

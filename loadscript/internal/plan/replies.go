@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,9 @@ type Replies struct {
 	Expect    []Condition `json:"expect,omitempty"`
 	When      []Condition `json:"when,omitempty"`
 	ReplyWhen []Condition `json:"reply_when,omitempty"`
+
+	// Schema is that of the values in Topic, if they have no schema ID.
+	Schema *Schema `json:"schema,omitempty"`
 
 	// Alternatives are further topics on which a reply may come instead of Topic.
 	Alternatives []Output `json:"alternatives,omitempty"`
@@ -168,14 +172,30 @@ func (s *Scenario) canReplyWrongly() bool {
 		slices.ContainsFunc(s.Produce, func(p Produce) bool { return p.Transaction != nil })
 }
 
-// NeedsRegistry reports whether a flow of the scenario reads a field of requests that only a schema registry lets it decode.
+// NeedsRegistry reports whether a flow of the scenario reads a field of requests that only a schema registry lets it decode,
+// because they have several schemas.
 func (s *Scenario) NeedsRegistry(r *Replies) bool {
 	readsField := r.Request.Kind == "field" || (r.Count != nil && r.Count.Part.Kind == "field") ||
 		slices.ContainsFunc(r.When, func(c Condition) bool { return c.Part.Kind == "field" }) ||
 		slices.ContainsFunc(r.expected(), func(c Condition) bool { return c.Request.Kind == "field" })
-	return readsField && slices.ContainsFunc(s.Produce, func(p Produce) bool {
+	return readsField && s.RequestSchema(r) == nil && slices.ContainsFunc(s.Produce, func(p Produce) bool {
 		return p.Topic.Name == r.To && p.Value.Schema != nil && p.Value.Schema.Kind != "json"
 	})
+}
+
+// RequestSchema returns the Avro or Protobuf schema with which the scenario encodes all requests of a flow, or nil.
+func (s *Scenario) RequestSchema(r *Replies) (found *Schema) {
+	for _, p := range s.Produce {
+		if p.Topic.Name != r.To {
+			continue
+		}
+		schema := p.Value.Schema
+		if schema == nil || schema.Kind == "json" || (found != nil && !reflect.DeepEqual(found, schema)) {
+			return nil
+		}
+		found = schema
+	}
+	return found
 }
 
 const repliesExample = `produce("requests", headers = {"id": gen.uuid()}), replies("responses", match = "header.id")`

@@ -10,7 +10,7 @@ import (
 
 // A new metric reaches the outputs only through sources.
 func TestEveryMetricHasASource(t *testing.T) {
-	onlyInChecks := []string{"late", "generator.lag", "rebalance.duration"}
+	onlyInChecks := []string{"late", "generator.lag", "rebalance.duration", "consume.records", "consume.wrong"}
 	for _, m := range plan.Metrics() {
 		src, found := sources[m.Name]
 		switch {

@@ -210,6 +210,10 @@ func buildConsume(c *call) (any, error) {
 	if c.has("fetch_wait") {
 		f.Fetch.MaxWait = c.positive("fetch_wait")
 	}
+	f.ByTimestamp, f.Expect, f.Schema = arg[string](c, "latency") == "timestamp", c.filter("expect"), c.decodingSchema()
+	if f.ByTimestamp && f.Rate > 0 {
+		c.reject("latency", "a consumer with a rate falls behind on purpose, so it measures no latency: remove rate", "", "")
+	}
 	c.consumerDefaults(f)
 	if f.Group == "" {
 		for _, name := range []string{"commit", "protocol"} {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"go.starlark.net/starlark"
+
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -25,7 +27,7 @@ func buildSampled(c *call) (any, error) {
 	param := "file"
 	switch {
 	case c.has("file"):
-		v.Schema = schemaFile(c, v.Path)
+		v.Schema = schemaFile(c, "file", v.Path)
 	case c.has("subject"):
 		param = "subject"
 		readSubject(c, &v)
@@ -93,20 +95,49 @@ func checkSampled(c *call, param string, source plan.Value) bool {
 }
 
 // schemaFile reads a schema in the format that its name, or else its content, shows. It returns nil after an error.
-func schemaFile(c *call, name string) *plan.Schema {
+func schemaFile(c *call, param, name string) *plan.Schema {
 	switch path.Ext(name) {
 	case ".avsc", ".avro":
-		return avroFile(c, "file", name)
+		return avroFile(c, param, name)
 	case ".proto", ".desc", ".binpb", ".pb":
-		return protobufFile(c, "file", name)
+		return protobufFile(c, param, name)
 	}
 	var top struct{ Type any }
 	if text, err := fileText(c, name); err == nil && json.Unmarshal([]byte(text), &top) == nil {
 		if top.Type == "record" || top.Type == "enum" {
-			return avroFile(c, "file", name)
+			return avroFile(c, param, name)
 		}
 	}
-	return jsonSchemaFile(c, "file", name)
+	return jsonSchemaFile(c, param, name)
+}
+
+// decodingParams are shared by the flows that read values without a schema ID.
+var decodingParams = []Param{
+	{Name: "schema", Type: optional(typeString), Default: starlark.None, Since: "0.9", Example: `"lib/order.avsc"`,
+		Doc: "for Protobuf or Avro values without a schema ID: the .proto file, descriptor set or .avsc file that decodes those of the (first) topic; " +
+			"None: JSON, or values of --schema-registry"},
+	{Name: "message", Type: optional(typeName), Default: starlark.None, Since: "0.9", Example: `"shop.Order"`,
+		Doc: "with a Protobuf schema, the message type; None: the file's only one"},
+}
+
+// decodingSchema returns the schema that the decodingParams name, or nil.
+func (c *call) decodingSchema() (s *plan.Schema) {
+	const example = `schema = "order.proto", message = "shop.Order"`
+	if c.has("schema") {
+		if s = schemaFile(c, "schema", arg[string](c, "schema")); s == nil {
+			return nil
+		}
+	}
+	switch {
+	case c.has("message") && (s == nil || s.Kind != "protobuf"):
+		c.reject("message", "needs a Protobuf schema", "", example)
+	case s == nil:
+	case s.Kind == "json":
+		c.reject("schema", "must be a Protobuf or Avro schema: JSON values are read without one", "", example)
+	case len(s.Candidates) > 0:
+		c.reject("schema", fmt.Sprintf("declares the messages %.200q: set message to choose one", s.Candidates), "", example)
+	}
+	return s
 }
 
 // readSubject gives v the schema and the header of the call's subject.

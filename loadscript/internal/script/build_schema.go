@@ -114,6 +114,9 @@ func avroFile(c *call, param, path string) *plan.Schema {
 
 // readReferences adds the referenced schemas to s, each after those that it uses, and returns them parsed.
 func readReferences(c *call, s *plan.Schema) (parsed []*avro.Schema, ok bool) {
+	if c.table.index("references") < 0 {
+		return nil, true
+	}
 	pending := slices.Clone(arg[[]reference](c, "references"))
 	for i, r := range pending {
 		var err error

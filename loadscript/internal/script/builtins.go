@@ -167,6 +167,11 @@ var scenarioTables = []*Builtin{
 			{Name: "fetch_wait", Type: optional(typeDuration), Default: starlark.None,
 				Doc: "fetch.max.wait.ms: how long the broker waits for fetch_min; None: 500ms", Example: `"100ms"`},
 			clientIDParam,
+			{Name: "latency", Type: choice("latency", []string{"own", "timestamp"}), Default: starlark.String("own"), Since: "0.9", Example: `"timestamp"`,
+				Doc: `which records count in e2e.latency: the run's own, or with "timestamp" also those that others write during the run, from their Kafka timestamps`},
+			{Name: "expect", Type: optional(typeConditions), Default: starlark.None, Since: "0.9", Example: `["value.amount > 0"]`,
+				Doc: "conditions that each record must meet, as for replies(…); consume.wrong counts the others, which fail the run unless a threshold allows them"},
+			decodingParams[0], decodingParams[1],
 		},
 	},
 	{

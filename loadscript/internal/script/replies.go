@@ -45,6 +45,7 @@ var repliesTable = &Builtin{
 		{Name: "distinct", Type: optional(typeString), Default: starlark.None, Example: `"value.line"`,
 			Doc: `with count, the part in which the replies to one request differ, so that a duplicate cannot replace a missing one; ` +
 				`as in match, or "value"; a value may repeat as often as in the request's list`},
+		decodingParams[0], decodingParams[1],
 	},
 }
 
@@ -160,7 +161,7 @@ func unpackConditions(c *conv, v starlark.Value) any {
 func (c *call) filter(param string) []plan.Condition {
 	list := arg[[]plan.Condition](c, param)
 	if slices.ContainsFunc(list, func(condition plan.Condition) bool { return condition.Request.Kind != "" }) {
-		c.reject(param, "must compare with constants: only expect can refer to the request", "", param+` = ["value.amount >= 100"]`)
+		c.reject(param, "must compare with constants: only the expect of replies(…) can refer to a request", "", param+` = ["value.amount >= 100"]`)
 	}
 	return list
 }
@@ -170,6 +171,7 @@ func buildReplies(c *call) (any, error) {
 		Pos: c.pos, To: arg[topicUse](c, "to").Name, Request: c.locator("match", arg[string](c, "match")),
 		Timeout: c.positive("timeout"), Isolation: arg[string](c, "isolation"), When: c.filter("when"), ReplyWhen: c.filter("reply_when"),
 	}
+	r.Schema = c.decodingSchema()
 	topics := arg[[]string](c, "topic")
 	if len(topics) == 0 {
 		c.reject("topic", "must name a topic", "", c.table.Example)
