@@ -226,10 +226,10 @@ func TestOutputsAreJudged(t *testing.T) {
 
 		"few dead letters":      {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 3%"]`}, pass, ""},
 		"too many dead letters": {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 2%"]`}, fail, "2.5%"},
-		"mostly alternatives":   {outputTest{handle: billExcept(9, purchase.reject), checks: `bills(["dead", "out"])`}, pass, "40 of 41 replies came in out instead of dead"},
-		"one dead letter":       {outputTest{handle: billExcept(9, purchase.reject), checks: either}, pass, "1 of 41 replies came in dead"},
+		"mostly alternatives":   {outputTest{handle: billExcept(9, purchase.reject), checks: `bills(["dead", "out"])`}, pass, "39 of 40 replies came in out instead of dead"},
+		"one dead letter":       {outputTest{handle: billExcept(9, purchase.reject), checks: either}, pass, "1 of 40 replies came in dead"},
 		"a limit in another stage": {outputTest{handle: billExcept(9, purchase.reject), checks: either, load: `stages = [hold("1s", 20), ` +
-			`hold("1s", 20, name = "b")], thresholds = [threshold("reply.diverted_rate < 1%", during = "b")]`}, pass, "1 of 41 replies came in dead"},
+			`hold("1s", 20, name = "b")], thresholds = [threshold("reply.diverted_rate < 1%", during = "b")]`}, pass, "1 of 40 replies came in dead"},
 		"two topics lack replies": {outputTest{handle: purchase.ignore, checks: `bills(), out("dead")`}, fail, "within 2s in dead"},
 
 		"no check":       {outputTest{handle: purchase.ignore, checks: `watch("shop")`}, pass, "output was not checked"},

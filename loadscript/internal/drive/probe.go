@@ -200,7 +200,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 					return
 				}
 				select {
-				case errs <- failedProbe{s.client, r, err}:
+				case errs <- failedProbe{s.client, r, err, s.builder.shard.topic}:
 				default: // keep the first error
 				}
 			})
@@ -228,12 +228,13 @@ type failedProbe struct {
 	client *kgo.Client
 	record *kgo.Record
 	err    error
+	topic  *topicState
 }
 
 func (f failedProbe) explain(ctx context.Context) error {
 	kind, err := kclient.ErrUnreachable, f.err
 	if kclient.IsRejection(err) {
-		kind, err = kclient.ErrRejected, kclient.Rejection(ctx, f.client, f.record, err)
+		kind, err = kclient.ErrRejected, f.topic.explainSize(kclient.Rejection(ctx, f.client, f.record, err))
 	}
 	return fmt.Errorf("%w: a probe record to %s/%d failed: %w", kind, f.record.Topic, f.record.Partition, err)
 }

@@ -528,7 +528,7 @@ func (rec *record) failed(err error) {
 	} else {
 		rec.shard.run.inputs.add(&rec.kafka, inputUncertain)
 	}
-	rec.shard.run.countError(err)
+	rec.shard.run.countError(rec.shard.topic.explainSize(err))
 	rec.release(false)
 }
 
@@ -537,7 +537,7 @@ func (rec *record) unknown(err error) {
 	rec.shard.topic.stalls[rec.kafka.Partition].Abandoned(rec.sent)
 	rec.shard.slot(rec.slot).Unknown.Add(1)
 	rec.recordWait()
-	rec.shard.run.countError(err)
+	rec.shard.run.countError(rec.shard.topic.explainSize(err))
 	rec.release(false)
 }
 
@@ -562,7 +562,7 @@ func (rec *record) aborted(intended bool) {
 	offset := ledgerOffset(rec.offset, rec.base)
 	if rec.err != nil {
 		offset = -1
-		rec.shard.run.countError(rec.err)
+		rec.shard.run.countError(rec.shard.topic.explainSize(rec.err))
 	}
 	rec.stream.Aborted(rec.seq, offset)
 	rec.release(rec.err == nil)
@@ -581,6 +581,19 @@ func (rec *record) release(reuse bool) {
 	if responses != nil {
 		responses.Add()
 	}
+}
+
+// explainSize adds the topic's limit and the remedy to MESSAGE_TOO_LARGE. It returns other errors as they are.
+func (t *topicState) explainSize(err error) error {
+	if !errors.Is(err, kerr.MessageTooLarge) {
+		return err
+	}
+	limit := "its max.message.bytes"
+	if n := t.settings.MessageLimit(); n > 0 {
+		limit = fmt.Sprintf("max.message.bytes = %d", n)
+	}
+	return fmt.Errorf("%s: topic %s limits a batch to %s; raise that setting, or send smaller values or batches",
+		kerr.MessageTooLarge.Message, t.plan.Name, limit)
 }
 
 // isRejected reports whether the error proves that the broker did not and will not append the record (D3).

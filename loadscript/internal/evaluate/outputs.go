@@ -74,8 +74,12 @@ func (ev *Evaluator) uncheckedOutputs(r *report.Scenario) (list []report.Warning
 		if all.Answered > 0 && got.ByTopic[flow.Topic] == 0 {
 			warn(report.CheckRepliesIn+flow.Topic, "no reply came in %s: the application sent them all to its alternatives", flow.Topic)
 		} else if n := ev.unlimitedDiverted(&got); n > 0 {
+			var ofLoad int64
+			for _, replies := range got.ByTopic {
+				ofLoad += replies
+			}
 			warn(report.CheckRepliesIn+flow.Topic, "%s of %s replies came in %s instead of %s: %s", humanize.Count(n),
-				humanize.Count(all.Received), strings.Join(flow.Topics()[1:], " or "), flow.Topic, limitDiverted)
+				humanize.Count(ofLoad), strings.Join(flow.Topics()[1:], " or "), flow.Topic, limitDiverted)
 		}
 		if neverExpected(flow, &got) && ev.expectedReplies() {
 			warn("replies expected"+in, "no request expected a reply%s: check when and count, or send more requests", in)

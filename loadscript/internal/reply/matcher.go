@@ -333,10 +333,10 @@ func (m *Matcher) find(reply *Reply) *Tracked {
 	return nil
 }
 
-// receive counts a reply in a slot, and in its topic unless it answers a probe.
+// receive counts a reply in a slot. Unless it answers a probe, it also counts in its topic, and may be diverted.
 func (m *Matcher) receive(reply *Reply, slot int32, ofLoad bool) {
 	m.result.Slots[slot].Received++
-	if reply.Diverted {
+	if reply.Diverted && ofLoad {
 		m.result.Slots[slot].Diverted++
 	}
 	if ofLoad {
