@@ -45,7 +45,7 @@ func TestEveryKindCompiles(t *testing.T) {
 			continue // it needs a capture, and package drive tests it with one
 		}
 		v := plan.Value{Kind: kind, Size: 8, List: []plan.Value{{Kind: "seq"}}, Pool: [][]byte{{'1'}},
-			Schema: &plan.Schema{Kind: "avro", Text: `"long"`}}
+			Schema: &plan.Schema{Kind: "avro", Text: `"long"`}, Key: &plan.Key{Kind: "uniform", N: 9}}
 		if _, err := NewValues(v, 1, 0, 1); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}

@@ -79,7 +79,7 @@ func TestCheckFinds(t *testing.T) {
 		{"needs a backlog", "", func(_ *Plan, s *Scenario) {
 			s.Thresholds[0] = Threshold{Expr: "x", Metric: "consume.catch_up", Op: "<", Value: 1}
 		}},
-		{"cannot be evaluated", "", func(_ *Plan, s *Scenario) { s.Thresholds[0].Stat = "p42" }},
+		{"cannot be evaluated", "", func(_ *Plan, s *Scenario) { s.Thresholds[0].Stat = "p420" }},
 		{"cannot be evaluated", "", func(_ *Plan, s *Scenario) { s.Thresholds[0].Op = "==" }},
 		{"needs a consumer", "", func(_ *Plan, s *Scenario) { s.Consume = nil; s.Thresholds[0].Metric = "e2e.latency" }},
 		{"can never pass", "", func(_ *Plan, s *Scenario) {

@@ -73,7 +73,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("%s has no valid threshold form", m.Name)
 		}
 	}
-	const want = "produce.latency produce.service_time produce.delay e2e.latency produce.rate consume.rate produce.bytes consume.bytes consume.lag consume.lag_time consume.drain_time consume.catch_up process.latency process.rate produce.throttle_time consume.throttle_time reply.latency reply.missing reply.missing_rate reply.repeated reply.wrong reply.wrong_rate reply.diverted_rate share.redeliveries share.redelivery_rate share.exhausted errors.rate late dropped " +
+	const want = "produce.latency produce.service_time produce.delay e2e.latency produce.rate consume.rate produce.bytes consume.bytes consume.records consume.wrong consume.lag consume.lag_time consume.drain_time consume.catch_up process.latency process.rate produce.throttle_time consume.throttle_time reply.latency reply.missing reply.missing_rate reply.repeated reply.wrong reply.wrong_rate reply.diverted_rate share.redeliveries share.redelivery_rate share.exhausted errors.rate late dropped " +
 		"produce.unavailable recovery.time rebalance.duration broker.cpu broker.memory.rss broker.disk.read broker.disk.write broker.net.in broker.net.out " +
 		"broker.fds broker.goroutines generator.cpu generator.lag generator.gc_pause generator.memory.rss"
 	if got := strings.Join(names, " "); got != want {
