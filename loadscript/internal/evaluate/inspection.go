@@ -47,20 +47,21 @@ func (fs Consumers) deliveryCount(t plan.Threshold) (value float64, examples []s
 	return float64(found.Wrong), found.Examples
 }
 
-// impliedContent fails each flow that found wrong records where the script sets no limit, or had no record to check.
+// impliedContent requires of each flow with checks that it had records and none was wrong, unless the script sets a limit.
 func (ev *Evaluator) impliedContent() (list []report.Threshold) {
 	for _, f := range ev.outcome.Consumers {
 		limited := func(metric string) bool {
 			return slices.ContainsFunc(ev.plan.Thresholds, func(t plan.Threshold) bool { return t.Metric == metric && selects(t, f.Plan) })
 		}
 		switch wrong := f.Inspection.Wrong; {
-		case wrong > 0 && !limited("consume.wrong"):
+		case !f.Plan.ChecksContent():
+		case f.Delivered > 0 && !limited("consume.wrong"):
 			list = append(list, report.Threshold{
-				Expr: "consume.wrong <= 0", Value: float64(wrong), Examples: f.Inspection.Examples,
+				Expr: "consume.wrong <= 0", Value: float64(wrong), Pass: wrong == 0, Examples: f.Inspection.Examples,
 				Shown:  fmt.Sprintf("%s of %s in %s", humanize.Count(wrong), humanize.Count(f.Delivered), f.Plan.Topic.Name),
 				Detail: "implied: a wrong record fails the run unless the script sets a limit",
 			})
-		case f.Plan.ChecksContent() && f.Delivered == 0 && !limited("consume.records") && !ev.outcome.Interrupted:
+		case f.Delivered == 0 && !limited("consume.records") && !ev.outcome.Interrupted:
 			list = append(list, report.Threshold{
 				Expr: "consume.records > 0", Shown: "0 in " + f.Plan.Topic.Name,
 				Detail: "implied: a check without records fails the run unless the script sets a limit",
