@@ -28,7 +28,7 @@ lines = gen.file("lib/orders.ndjson")
 scenario("s", produce("a", value = lines, key = keys.file("lib/customers.txt"), headers = {"h": lines}),
     produce("b", key = lines, value = gen.protobuf("lib/shop.desc", gen.json({"id": gen.seq()}), message = "shop.Order")),
     process("a", to = "c", group = "g", value = lines), rate = 5, duration = "5s")
-scenario("decoded", produce("a", key = gen.uuid()), consume("d", schema = "lib/shop.desc", message = "shop.Order"),
+scenario("decoded", produce("a", key = gen.uuid()), consume("a", schema = "lib/shop.desc", message = "shop.Order"),
     replies("e", schema = "lib/shop.desc", message = "shop.Order"), rate = 5, duration = "5s")
 `)})
 	if err != nil {
