@@ -60,6 +60,9 @@ func (d *diagnosis) longestWait() *report.Bottleneck {
 	// A lag or a catch-up time accrues only after the acknowledgement.
 	afterAck := d.ev.schedule.ConsumeOnly() || ((m.Reads || m.Watched) && m.Name != "e2e.latency")
 	switch {
+	case m.Name == "e2e.latency" && d.ev.schedule.ConsumeOnly():
+		return &report.Bottleneck{Cause: "cluster", Where: report.InBroker, Text: "The latency counts from record timestamps, so the time " +
+			"went to the other producers, the broker or the fetches, or the clocks differ."}
 	case d.side == consumerSide && (afterAck || w.ConsumerNs > max(w.GeneratorNs, w.BrokerNs)):
 		return &report.Bottleneck{Cause: "slow_consumer", Where: report.InConsumer, Text: "The time went to the consumers or their fetches."}
 	case isThroughput(m.Name) && !d.ev.schedule.Closed(): // missedRates has found that the generator's lag does not explain it.

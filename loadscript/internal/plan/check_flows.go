@@ -196,7 +196,11 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 	}
 	if f.Share != nil {
 		c.share(f, s)
-	} else if !c.produced[f.Topic.Name] && len(s.Produce) > 0 {
+	} else if foreign := !c.produced[f.Topic.Name] && len(s.Produce) > 0; foreign && (f.ByTimestamp || f.ChecksContent()) {
+		c.add(f.Pos, "topic", fmt.Sprintf("nothing produces to topic %q: to check the records of others during this load, "+
+			"move the consumer to a scenario of its own", f.Topic.Name),
+			fmt.Sprintf(`scenario("check", consume(%q, …), duration = "1m", beside = %q)`, f.Topic.Name, s.Name))
+	} else if foreign {
 		names := make([]string, 0, len(s.Produce))
 		for _, p := range s.Produce {
 			names = append(names, p.Topic.Name)

@@ -128,8 +128,10 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 	t.recoveries(s)
 	t.probes(s)
 	t.totals(s)
-	if !s.consumerOnly() {
+	if !s.consumerOnly() || s.Config.MeasuresByTimestamp() {
 		t.latencies(s)
+	}
+	if !s.consumerOnly() {
 		t.stages(s)
 		t.parts(topicTable(s))
 	}
