@@ -178,8 +178,12 @@ func TestFailuresWithoutWaitingRecords(t *testing.T) {
 	unmeasured := planted{scenario: load + `thresholds = ["recovery.time < 5s"]`}
 	unmeasured.check(t, runVirtual(t, unmeasured.plan(t, "orders")))
 
-	rejected := planted{"rejected", "limits a batch to max.message.bytes", `value = gen.bytes(sizes.mix({100: 98, 5000: 2}))`, "", load}
+	rejected := planted{"rejected", "MESSAGE_TOO_LARGE", `value = gen.bytes(sizes.mix({100: 98, 5000: 2}))`, "", load}
 	p := rejected.plan(t, "orders")
 	p.Scenarios[0].Produce[0].Topic.Config = []plan.Config{{Name: "max.message.bytes", Value: "3000"}}
-	rejected.check(t, runVirtual(t, p))
+	res := runVirtual(t, p)
+	rejected.check(t, res)
+	if !noted(res, "topic orders limits a batch to max.message.bytes = 3000") {
+		t.Errorf("the notes %q do not give the topic's limit", res.Scenarios[0].Notes)
+	}
 }
