@@ -472,6 +472,7 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 		}
 	}
 	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
+	c.files.contended.Store(true)
 	if c.groups.taken >= HeavyGroup {
 		c.files.noteHeavyGroup()
 	}

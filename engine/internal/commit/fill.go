@@ -48,10 +48,20 @@ func (s *supply) runFill(fail func(error)) {
 			return
 		}
 
-		// The pacer's rate is in bytes, so it would not slow down for a slow disk, and it lets an idle broker use the whole
-		// disk, which others may share. A chunk's duration includes its wait behind commits, so this rest yields to both.
-		s.sleep(min(fillRest*took, fillPause))
+		s.sleep(restAfter(took, s.contended.Swap(false)))
 	}
+}
+
+// restAfter returns how long the fill rests after a chunk. contended says that a group was committed since the previous one.
+//
+// The pacer's rate is in bytes, so it does not slow down for a slow disk. A chunk's duration includes its wait behind
+// commits, so a rest in proportion to it yields to both. Without commits, the file should be ready before they return.
+// But the pacer then sets no limit, and other programs may share the disk.
+func restAfter(took time.Duration, contended bool) time.Duration {
+	if contended {
+		return min(fillRest*took, fillPause)
+	}
+	return max(idleChunkTime-took, 0)
 }
 
 // sleep returns after d, or when the supply is stopped.

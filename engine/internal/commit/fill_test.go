@@ -108,6 +108,10 @@ func (f *filling) chunks(n int) (written int) {
 		select {
 		case f.permit <- nil:
 			synctest.Wait()
+			if !f.waits() { // the fill may be resting
+				time.Sleep(idleChunkTime)
+				synctest.Wait()
+			}
 		default:
 			return written
 		}
@@ -201,31 +205,45 @@ func TestHeavyLoadPausesTheFillAndUsesEveryFile(t *testing.T) {
 	})
 }
 
-// Nothing is appended here, and there is no pacer, so only the duration of its own chunks can slow the fill down.
-func TestFillRestsInProportionToItsChunks(t *testing.T) {
-	for took, rest := range map[time.Duration]time.Duration{
-		time.Millisecond:      7 * time.Millisecond,
-		40 * time.Millisecond: 280 * time.Millisecond,
-		time.Minute:           fillPause, // one stall does not postpone the fill for long
+// There is no pacer here, so only the fill's own rest can slow it down.
+func TestFillYieldsToCommits(t *testing.T) {
+	for name, c := range map[string]struct {
+		frames     int
+		took, rest time.Duration
+	}{
+		"a fast disk":          {1, time.Millisecond, 7 * time.Millisecond},
+		"a slow disk":          {1, 40 * time.Millisecond, 280 * time.Millisecond},
+		"one long stall":       {1, time.Minute, fillPause},
+		"an idle, fast disk":   {0, time.Millisecond, 3 * time.Millisecond},
+		"an idle cloud volume": {0, 3 * time.Millisecond, time.Millisecond},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			mem := newDisk(t)
 			f := newFilling(t, mem)
-			time.Sleep(took)
-			f.chunks(1)
-			time.Sleep(rest - time.Microsecond)
+			f.frames(c.frames)
+			time.Sleep(c.took)
+			f.permit <- nil
+			time.Sleep(c.rest - time.Microsecond)
 			synctest.Wait()
-			if f.chunks(1) != 0 {
-				t.Errorf("after a chunk that took %v, the next began before %v", took, rest)
+			if f.waits() {
+				t.Errorf("%s: the next chunk began before %v", name, c.rest)
 			}
 			time.Sleep(time.Microsecond)
 			synctest.Wait()
-			if f.chunks(1) != 1 {
-				t.Errorf("after a chunk that took %v, the next had not begun after %v", took, rest)
+			if !f.waits() {
+				t.Errorf("%s: the next chunk had not begun after %v", name, c.rest)
 			}
 			f.closeAndReplay(mem)
 		})
 	}
+}
+
+// waits reports whether a chunk is in flight.
+func (f *filling) waits() bool {
+	s := f.r.c.files
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.filling
 }
 
 func TestFillWaitsForALightLoad(t *testing.T) {
@@ -249,11 +267,9 @@ func TestErrorsOfAFill(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFilling(t, newDisk(t))
 			f.permit <- cause
-			for range 2 { // A chunk that has waited for its permit is followed by a rest.
-				time.Sleep(max(retryDelay, fillPause))
-				synctest.Wait()
-				f.chunks(100)
-			}
+			time.Sleep(retryDelay)
+			synctest.Wait()
+			f.chunks(100)
 			if complete := f.r.c.files.hasWritten(0); complete != (want == nil) {
 				t.Errorf("after %v the file is complete: %t", cause, complete)
 			}

@@ -41,7 +41,8 @@ type supply struct {
 	stopped    chan struct{} // closed when done is set
 	err        error
 
-	awaited atomic.Bool // the committer waits for the next file
+	awaited   atomic.Bool // the committer waits for the next file
+	contended atomic.Bool // a frame was flushed since the last chunk of zeros
 }
 
 // retryDelay is how long the supply backs off after resource exhaustion, unless a file is recycled sooner.

@@ -63,8 +63,10 @@ var CheapFlush = 500 * time.Microsecond
 // Zeros (fill.go).
 const (
 	fillChunk = 256 << 10
-	// After each chunk, the fill rests fillRest times as long as the chunk took, so it takes an eighth of the disk's time.
-	fillRest = 7
+	// Beside commits, the fill rests fillRest times as long as each chunk took, so it takes an eighth of the disk's time.
+	// Otherwise it writes a chunk at most every idleChunkTime, which is 64 MB/s.
+	fillRest      = 7
+	idleChunkTime = 4 * time.Millisecond
 	// A fill pauses for fillPause after a heavy group, and while more than maxFillLoad bytes are appended per second. Such
 	// a load needs the disk, and writes the files faster than the fill would.
 	fillPause   = time.Second
