@@ -267,7 +267,7 @@ func TestErrorsOfAFill(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFilling(t, newDisk(t))
 			f.permit <- cause
-			time.Sleep(retryDelay)
+			time.Sleep(idleChunkTime + retryDelay)
 			synctest.Wait()
 			f.chunks(100)
 			if complete := f.r.c.files.hasWritten(0); complete != (want == nil) {
