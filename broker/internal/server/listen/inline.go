@@ -34,7 +34,7 @@ func (c *conn) enqueue(p Pending) {
 	c.waiting.Add(1)
 	c.queueInline()
 	in, ok := p.(Inliner)
-	if !ok || c.queued.Load() > 0 || !in.Inline() || !c.send.prepareTry() {
+	if !ok || c.queued.Load() > 0 || !in.Inline() || !c.send.canTry() {
 		c.push(p)
 		return
 	}

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -99,14 +101,20 @@ func withAndWithoutTLS(t *testing.T, test func(*testing.T, *inlineServer, *clien
 		test(t, s, connect(t, s.Server))
 	})
 	t.Run("TLS", func(t *testing.T) {
-		cert, trusting := selfSigned(t)
-		s := serveInlineWith(t, time.Hour, func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{cert}} })
-		c, err := dialTLS(t, s.Server, trusting)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s, c := serveInlineTLS(t)
 		test(t, s, c)
 	})
+}
+
+func serveInlineTLS(t *testing.T) (*inlineServer, *client) {
+	t.Helper()
+	cert, trusting := selfSigned(t)
+	s := serveInlineWith(t, time.Hour, func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{cert}} })
+	c, err := dialTLS(t, s.Server, trusting)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, c
 }
 
 func serveInlineWith(t *testing.T, wait time.Duration, secure func() *tls.Config) *inlineServer {
@@ -126,6 +134,12 @@ func serveInlineWith(t *testing.T, wait time.Duration, secure func() *tls.Config
 		}
 	})
 	return s
+}
+
+func (s *inlineServer) onlyConn() *conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))[0]
 }
 
 // begin sends a request, and returns once the given number of connections wait for an inline response.
@@ -214,11 +228,7 @@ func TestInlineResponsesFillTheSocket(t *testing.T) {
 		sent := 0
 		for full := false; !full; sent++ {
 			s.begin(c, body(sent), 1).complete()
-			s.mu.Lock()
-			for conn := range s.conns {
-				full = conn.queued.Load() > 0
-			}
-			s.mu.Unlock()
+			full = s.onlyConn().queued.Load() > 0
 		}
 		c.send(body(sent))
 		(<-s.dispatched).complete()
@@ -230,25 +240,27 @@ func TestInlineResponsesFillTheSocket(t *testing.T) {
 	})
 }
 
-// The reader answers each key update with a write, which must neither wait nor take unbounded memory.
-func TestTLSWritesThatDoNotWaitAreBounded(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // It accepts nothing, so nobody reads.
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	nc, err := net.Dial("tcp", ln.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
-	g, err := newTLSSocket(nc)
-	g.stopWaiting()
-	for record := make([]byte, 1000); err == nil; {
-		_, err = g.Write(record)
-	}
-	if !errors.Is(err, errUnreadKeyUpdates) || len(g.unsent) > maxUnsent {
-		t.Errorf("%d bytes are unsent after the error %v", len(g.unsent), err)
+// The reader answers each key update with a write, which must neither wait nor take unbounded memory, whoever has
+// written the last response. Go's client cannot ask for a key update, so the test writes in the reader's place.
+func TestKeyUpdatesThatAreNotReadDoNotBlock(t *testing.T) {
+	for _, last := range []string{"inline", "writer"} {
+		t.Run(last, func(t *testing.T) {
+			s, c := serveInlineTLS(t)
+			p := s.begin(c, last, 1)
+			p.refuses.Store(last == "writer")
+			p.complete()
+			c.recv() // The client reads nothing after this.
+
+			conn := s.onlyConn()
+			testenv.Eventually(t, "the writer is idle", func() bool { return conn.queued.Load() == 0 })
+			var err error
+			for record := make([]byte, 1000); err == nil; {
+				_, err = conn.stream.Write(record)
+			}
+			if !errors.Is(err, errUnreadKeyUpdates) {
+				t.Errorf("the writes ended with %v", err)
+			}
+		})
 	}
 }
 

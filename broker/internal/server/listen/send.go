@@ -84,9 +84,8 @@ func (s *sender) send(o *Out) error {
 	if g := s.tlsSocket; g != nil {
 		begin := g.writing.now()
 		defer func() { s.work.Add(g.writing.now() - begin) }()
-		if g.hasUnsent() {
-			s.arm()
-		}
+		s.arm() // first, because the reader's writes may wait from now on too
+		defer g.stopWaiting()
 		if err := g.resumeWaiting(); err != nil {
 			return err
 		}
@@ -135,12 +134,10 @@ func (s *sender) bytes(b []byte, flags int) error {
 	return err
 }
 
-// prepareTry reports whether try may be called until the next send. Only the connection's reader calls it, while nothing
-// is being sent.
-func (s *sender) prepareTry() bool {
-	if g := s.tlsSocket; g != nil && g.bare.raw != nil {
-		g.stopWaiting()
-		return true
+// canTry reports whether the connection supports try.
+func (s *sender) canTry() bool {
+	if s.tlsSocket != nil {
+		return s.tlsSocket.bare.raw != nil
 	}
 	return s.raw != nil
 }

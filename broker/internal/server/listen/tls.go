@@ -32,6 +32,7 @@ func (c *conn) handshake() (*tls.ConnectionState, error) {
 		return nil, c.explainHandshake(err)
 	}
 	c.work.Add(c.tlsSocket.reading.now() - begin)
+	c.tlsSocket.stopWaiting()
 	_ = c.nc.SetWriteDeadline(time.Time{})
 	c.listener.handshakes.Add(1)
 	c.stream = t

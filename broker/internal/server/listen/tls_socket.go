@@ -13,8 +13,8 @@ import (
 // release, tlsSocket batches them into larger writes.
 //
 // An inline response must not wait for the client, but crypto/tls cannot resume a partial write. Its reader also writes,
-// and holds the lock for all writes meanwhile. So from stopWaiting until resumeWaiting, every write returns at once, and
-// tlsSocket keeps the bytes that the socket does not take.
+// and holds the lock for all writes meanwhile. So writes wait only while the connection has a write deadline (L3): during the
+// handshake, sender.send and close_notify. Otherwise they return at once, and tlsSocket keeps what the socket does not take.
 type tlsSocket struct {
 	net.Conn
 
@@ -96,11 +96,11 @@ func (g *tlsSocket) try(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// stopWaiting makes later writes return at once. No write may be in progress.
+// stopWaiting makes later writes return at once, if the connection is a socket. It waits for a write in progress.
 func (g *tlsSocket) stopWaiting() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.noWait = true
+	g.noWait = g.bare.raw != nil
 }
 
 // hasUnsent reports whether bytes wait for resumeWaiting.
