@@ -18,7 +18,7 @@
 //	 prepare, submit once      at most one per slot          routes completions to slots, resubmits interrupted syncs,
 //	 wait                  ◀──────────────────────────────   and wakes the caller when its last sync is done
 //
-//	fs.go     FS, SyncBatch, Close, failure; tested on an in-memory ring, without the tag
+//	fs.go     FS, SyncBatch, Close, failure; tested on an in-memory ring too
 //	commit.go the committer's queue, which submits and reaps by itself
 //	alone.go  a group's only write: system calls, or under light load the ring
 //	stream.go StartRead: a ring whose one thread submits, reaps and runs the callbacks

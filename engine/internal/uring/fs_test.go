@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// openers are the queues that the tests below run on; with the tag the kernel's is one of them.
+// openers are the queues that the tests below run on; on Linux the kernel's is one of them.
 var openers = map[string]func(t *testing.T, seed uint64, entries int) queue{
 	"memory": func(_ *testing.T, seed uint64, entries int) queue { return newMemQueue(seed, entries) },
 	"odd": func(_ *testing.T, seed uint64, entries int) queue {

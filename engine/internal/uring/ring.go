@@ -53,11 +53,8 @@ func openQueue(entries int) (queue, error) {
 	if errors.Is(err, syscall.EINVAL) { // before Linux 5.19
 		s, err = setUp(uint32(entries), 0)
 	}
-	switch {
-	case errors.Is(err, syscall.ENOSYS), errors.Is(err, syscall.EPERM):
-		return nil, fmt.Errorf("the kernel, a container's seccomp profile or sysctl kernel.io_uring_disabled refuses it: %w", err)
-	case err != nil:
-		return nil, fmt.Errorf("io_uring_setup: %w", err)
+	if err != nil {
+		return nil, explainSetup(err)
 	}
 
 	r := &ring{sharedQueues: s, hasWork: func(uintptr) bool { return s.ready() > 0 }}
@@ -70,6 +67,17 @@ func openQueue(entries int) (queue, error) {
 		return nil, fmt.Errorf("io_uring in the poller: %w", err)
 	}
 	return r, nil
+}
+
+// explainSetup names the usual causes of an error of io_uring_setup(2).
+func explainSetup(err error) error {
+	switch {
+	case errors.Is(err, syscall.ENOSYS), errors.Is(err, syscall.EPERM):
+		return fmt.Errorf("the kernel, a container's seccomp profile or sysctl kernel.io_uring_disabled refuses it: %w", err)
+	case errors.Is(err, syscall.ENOMEM):
+		return fmt.Errorf("io_uring_setup: %w; all rings of a user may count as locked memory, so raise ulimit -l", err)
+	}
+	return fmt.Errorf("io_uring_setup: %w", err)
 }
 
 // enter is io_uring_enter(2). It returns how many SQEs the kernel has consumed.

@@ -4,11 +4,13 @@ package uring
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path"
 	"reflect"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -39,6 +41,17 @@ func TestSQEIsCleared(t *testing.T) {
 		prepare(&dirty, r)
 		if !reflect.DeepEqual(fresh, dirty) {
 			t.Errorf("prepared over an old entry:\n%+v\nover a clear one:\n%+v", dirty, fresh)
+		}
+	}
+}
+
+// A refusal names the setting that usually causes it, and keeps its errno.
+func TestSetupErrorsNameTheirCause(t *testing.T) {
+	for errno, want := range map[syscall.Errno]string{
+		syscall.EPERM: "seccomp", syscall.ENOSYS: "seccomp", syscall.ENOMEM: "ulimit -l", syscall.EMFILE: "too many open files",
+	} {
+		if err := explainSetup(errno); !errors.Is(err, errno) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: got %q, want it to name %q", errno, err, want)
 		}
 	}
 }
