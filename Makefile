@@ -248,7 +248,7 @@ test-delivery: build ## new Java, librdkafka and franz-go producers through FOR=
 
 .PHONY: test-applications
 test-applications: build ## loadscript tests a Kafka Streams application and a librdkafka service, on StreamBus and Apache Kafka; needs .ci/install clients
-	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 -run '^TestRealApplications$$' ./loadscript/cmd/loadscript
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 -run '^Test(RealApplications|LifecycleThroughAFailover)$$' ./loadscript/cmd/loadscript
 
 .PHONY: test-integrations
 test-integrations: build ## OpenTofu with the Kafka provider, topicctl and Burrow against three brokers, through a restart; needs .ci/install integrations

@@ -1,7 +1,7 @@
 """Tests of the plans that the scripts produce for --duration and other parameters."""
 
 def test_duration_is_the_length_of_the_run():
-    for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "queue", "exactly_once", "partition", "rolling_restart", "disk_faults", "autopilot", "cross_region", "sizing", "compare"]:
+    for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "queue", "lifecycle", "exactly_once", "partition", "rolling_restart", "disk_faults", "autopilot", "cross_region", "sizing", "compare"]:
         for length in ["1m", "10m", "2h"]:
             assert.eq(plan(script + ".star", duration = length).duration, dur(length))
 

@@ -26,6 +26,7 @@ var short = map[string]string{
 	"failover":        "--duration 10s --rate 300",
 	"consumer_group":  "--duration 4s --rate 300 --consumers 3",
 	"queue":           "--duration 3s --rate 300 --workers 3 --reject 2% --poison 1% --crash 0.5% --order key --keys 50",
+	"lifecycle":       "--duration 3s --rate 100",
 	"exactly_once":    "--duration 6s --rate 300 --kill",
 	"partition":       "--duration 10s --rate 300",
 	"rolling_restart": "--duration 15s --rate 300",

@@ -221,6 +221,34 @@ func (a application) testShop(t *testing.T) {
 	}
 }
 
+// statesScript sends the lives of orders to states.py, given its name.
+const statesScript = `name = %q
+order = gen.entity({"id": gen.uuid()})
+def event(status, **more):
+    return step(status, name + "-in", value = dict(order, status = status, event = gen.uuid()), **more)
+scenario("states",
+    lifecycle(event("created", next = {"paid": 90, "cancelled": 10}), event("paid", next = "shipped"),
+        event("shipped", after = delays.uniform("0s", "200ms")), event("cancelled"), key = order["id"]),
+    replies(name + "-out", match = "value.event", timeout = "20s", expect = ["value.transition == 'valid'"]),
+    rate = "30/s", duration = "4s")`
+
+func (a application) testStates(t *testing.T) {
+	t.Parallel()
+	for version, reason := range map[string]string{"correct": "", "concurrent": "reply.wrong"} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			a := a.start(t, version, 0)
+			s := a.runScript(t, fmt.Sprintf(statesScript, a.name), reason)
+			evidence := slices.ContainsFunc(s.Thresholds, func(threshold report.Threshold) bool {
+				return strings.Contains(fmt.Sprint(threshold.Examples), "paid after nothing")
+			})
+			if evidence != (reason != "") || s.Totals.Entities.Started != 120 {
+				t.Errorf("entities %+v, thresholds %+v", s.Totals.Entities, s.Thresholds)
+			}
+		})
+	}
+}
+
 // A Kafka Streams application and librdkafka services are tested on both kinds of broker. It takes about 12 minutes with
 // -parallel 8.
 func TestRealApplications(t *testing.T) {
@@ -248,6 +276,7 @@ func TestRealApplications(t *testing.T) {
 			t.Run("streams", application{brokers: c.Addrs()[0], command: java}.test)
 			t.Run("librdkafka", application{brokers: c.Addrs()[0], command: []string{python, "testdata/applications/billing.py"}}.test)
 			t.Run("shop", application{brokers: c.Addrs()[0], command: []string{python, "testdata/applications/shop.py"}}.testShop)
+			t.Run("states", application{brokers: c.Addrs()[0], command: []string{python, "testdata/applications/states.py"}}.testStates)
 		})
 	}
 }

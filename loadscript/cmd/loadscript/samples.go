@@ -24,6 +24,7 @@ func printSamples(w io.Writer, p *plan.Plan, now time.Time) error {
 	var out strings.Builder
 	flows := 0
 	for _, s := range p.Scenarios {
+		entities := make([][]byte, sampleRecords) // the fields of each, which the steps of a lifecycle pass on
 		for n := range s.Produce {
 			flow := &s.Produce[n]
 			if flow.Value.Kind == plan.ValueBytes && len(flow.Generators()) == 1 {
@@ -35,6 +36,15 @@ func printSamples(w io.Writer, p *plan.Plan, now time.Time) error {
 			records, err := gen.NewRecords(flow, s.RecordSeed(), n, 0, 1)
 			if err != nil {
 				return err
+			}
+			if flow.Step != nil {
+				fmt.Fprintf(&out, "\nsample records of step %s in scenario %q\n", flow.Step.Name, s.Name)
+				for i := range entities {
+					var sample gen.Sample
+					sample, entities[i] = records.SampleStep(now.UnixNano(), entities[i])
+					printSample(&out, i+1, flow, sample)
+				}
+				continue
 			}
 			fmt.Fprintf(&out, "\nsample records of %s in scenario %q\n", flow.Topic.Name, s.Name)
 			for i := range sampleRecords {

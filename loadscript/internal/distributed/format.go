@@ -57,6 +57,7 @@ type endLine struct {
 	Tallies  [][][9]int64        `json:"tallies"` // counters by counter set and slot
 	Series   []hist.SeriesState  `json:"series"`  // in the order of measure.MetricsState
 	Counts   pace.Counts         `json:"counts"`
+	Entities report.Entities     `json:"entities,omitzero"`
 	Drain    report.Drain        `json:"drain"`
 	Findings []report.Finding    `json:"findings,omitempty"`
 	Warnings []report.Warning    `json:"warnings,omitempty"`

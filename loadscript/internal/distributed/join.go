@@ -64,6 +64,7 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	o.Counts.Offered += e.Counts.Offered
+	o.Entities = o.Entities.Plus(e.Entities)
 	o.ProbeRecords += e.Probes
 	o.Counts.Sent += e.Counts.Sent
 	o.Counts.Dropped += e.Counts.Dropped

@@ -144,8 +144,7 @@ func (g *merger) replay(seconds []secondLine) error {
 	begin := g.monitor.Last().TNs // segments sample at slightly different times; the latest ends the second
 	row.TNs = max(row.TNs, begin+1)
 	row.WidthNs = row.TNs - begin
-	row.Offered = plan.CumulativeRecords(g.plan.Stages, time.Duration(row.TNs)) - plan.CumulativeRecords(g.plan.Stages,
-		time.Duration(begin))
+	row.Offered = g.plan.Due(time.Duration(row.TNs)) - g.plan.Due(time.Duration(begin))
 	if g.schedule.Closed() {
 		row.Offered = float64(row.Handed)
 	}

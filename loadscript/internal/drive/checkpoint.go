@@ -74,6 +74,7 @@ func (s *scenario) checkpoint(final bool) {
 	for _, f := range s.consumers {
 		o.Consumers = append(o.Consumers, f.outcome())
 	}
+	o.Entities = countEntities(s.shards)
 	s.collectApplication(o)
 	r := evaluate.Checkpoint(s.meter.monitor, s.metrics, o, violations)
 	r.Started = s.checkpointer.started

@@ -38,4 +38,5 @@
 //	    A record that retention deleted before any consumer read it is not verified.
 //	D12 From the first sample on, a checkpoint of the results is at most a minute older than the load.
 //	D13 A key goes to one partition, in probes too, and the rows of one key go through one producer in their order.
+//	D14 A step of a lifecycle is sent only after its predecessor is acknowledged, and never after one that was not.
 package drive

@@ -46,6 +46,9 @@ func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.
 		atLeast = 0
 	}
 	o.runShards(ctx, atLeast, func(ctx context.Context, sh *shard) pace.Counts {
+		if sh.flow.Follows() {
+			return pace.Counts{} // the shard of the first step drives it
+		}
 		clock, done := o.pacerClock()
 		defer done()
 		own := *sc
@@ -59,6 +62,9 @@ func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.
 		}
 		if sh.replay != nil && sh.flow.Replay.Speed > 0 {
 			p.Schedule = &recordedSchedule{replayer: sh.replay, period: o.schedule.Script.Duration(), end: sc.Duration()}
+		}
+		if sh.lifecycle != nil {
+			return sh.lifecycle.entities.Run(ctx, &p, end, sh.lifecycle)
 		}
 		return p.Run(ctx, sh)
 	})
@@ -106,9 +112,11 @@ func (o *executor) runShards(ctx context.Context, end time.Duration, load func(c
 	}()
 	counts := make([]pace.Counts, len(o.shards))
 	var wg sync.WaitGroup
-	for i, sh := range o.shards {
+	for _, sh := range o.shards {
 		sh.stopLoad = cancel
 		sh.stopIfUnreadable()
+	}
+	for i, sh := range o.shards {
 		wg.Go(func() { counts[i] = load(ctx, sh) })
 	}
 	wg.Wait()

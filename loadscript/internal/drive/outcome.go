@@ -54,7 +54,7 @@ func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 		}
 	}
 	o.End, o.Interrupted, o.BrokerDied = s.clocks.Load.Now(), ctx.Err() != nil, died(s.opts.Dead)
-	o.DiskFull = diskFull(ctx)
+	o.DiskFull, o.Entities = diskFull(ctx), countEntities(s.shards)
 	return evaluate.New(s.meter.monitor, s.metrics, o)
 }
 

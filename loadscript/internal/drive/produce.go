@@ -53,6 +53,8 @@ type shard struct {
 	shares int
 	// replay is nil unless the records come from a capture.
 	replay *replayer
+	// lifecycle is nil unless the flow is the first step of a lifecycle. Its goroutine also drives the later steps.
+	lifecycle *lifecycleWorker
 	// keepBytes limits the buffers that return to the pool, unless it is 0. The rare large records of a file would
 	// otherwise enlarge them all in time.
 	keepBytes int
@@ -88,6 +90,7 @@ type record struct {
 	slot      int
 	size      int64 // its share of the bytes in flight
 	responses *pace.Responses
+	entity    *pace.Entity // nil outside a lifecycle
 	txn       *txnProducer
 	from      *producer
 	requests  []*reply.Tracked // one for each of the shard's reply readers
@@ -102,6 +105,10 @@ type record struct {
 
 // openProducers builds the shards and clients of all produce flows.
 func (s *scenario) openProducers() error {
+	// A flag or a sweep can have scaled the load since the plan was checked.
+	if problem := s.schedule.Script.EntityLimit(); problem != "" {
+		return fmt.Errorf("%w: %s", setup.ErrMismatch, problem)
+	}
 	sharing := 0 // number of earlier flows that share the stages' rate
 	id := s.opts.Segment.FirstProducerID()
 	for f := range s.plan.Produce {
@@ -113,7 +120,9 @@ func (s *scenario) openProducers() error {
 		}
 		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards, shares, byKey := shardCount(s.schedule.Script, f, n), 1, flow.OrdersRows()
-		if byKey || flow.Streams() {
+		if flow.Step != nil {
+			shards = stepShards(s.schedule.Script, f, n)
+		} else if byKey || flow.Streams() {
 			shards, shares = 1, shards
 		}
 		if byKey {
@@ -147,6 +156,9 @@ func (s *scenario) openProducers() error {
 			}
 			sh.pool.New = func() any { return sh.newRecord() }
 			s.shards = append(s.shards, sh)
+			if flow.Step != nil {
+				s.joinLifecycle(sh, worker, shards)
+			}
 			for c := i; c < n; c += shards {
 				p := &producer{id: id, failed: make([]bool, state.partitions), partitioner: newPartitioner(flow, batch, state.partitions, c, n)}
 				if err := sh.open(p, c, batch); err != nil {
@@ -369,7 +381,11 @@ func (rec *record) markSent(now time.Duration) {
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := sh.generators.EventTime(run.clocks.Load.Unix(h.Now))
-	sh.generators.Begin(now)
+	if e := h.Entity; e != nil {
+		e.Fields = sh.generators.BeginStep(now, e.Random(), e.Fields)
+	} else {
+		sh.generators.Begin(now)
+	}
 	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
 	keyAt, keyEnd := stamps.Size, len(buf)
 	buf = sh.generators.Values.Append(buf, now)
@@ -430,7 +446,7 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		rec.headers = append(rec.headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
 	}
 	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.schedule.Slot(h.Intended), h.Intended, sh.responses
-	rec.txn, rec.from = p.txn, p
+	rec.txn, rec.from, rec.entity = p.txn, p, h.Entity
 	rec.seq = rec.stream.Sent()
 	if !sh.flow.NoStamps {
 		stamps.Encode(stamps.Stamp{
@@ -504,6 +520,10 @@ func (rec *record) acked(offset int64, now time.Duration) {
 		rec.stream.Acked(rec.seq, offset)
 		sh.topic.ledger.Keyed(rec.kafka.Partition, rec.kafka.Key, offset, rec.kafka.Value == nil, true)
 	}
+	if rec.entity != nil {
+		rec.entity.Acked(now)
+		rec.entity = nil
+	}
 	rec.release(true)
 }
 
@@ -572,6 +592,9 @@ func (rec *record) aborted(intended bool) {
 // false.
 func (rec *record) release(reuse bool) {
 	sh, responses := rec.shard, rec.responses
+	if rec.entity != nil { // the record was not acknowledged
+		rec.entity.Failed()
+	}
 	sh.run.inFlight.bytes.Add(-rec.size)
 	if reuse && (sh.keepBytes == 0 || cap(rec.buf) <= sh.keepBytes) {
 		rec.kafka = kgo.Record{}

@@ -23,7 +23,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		Thresholds: []report.Threshold{}, Series: []report.Second{}, Curves: []report.Curve{},
 		Validity: report.Validity{Findings: []report.Finding{}},
 	}
-	for _, f := range c.Plan.Produce {
+	for i, f := range c.Plan.Produce {
 		line := fmt.Sprintf("produce %s: %s, %s, keys %s, acks=%s, idempotent=%t, compression %s, linger %s",
 			f.Topic.Name, producersText(f), valueText(f.Value), keyText(f.Key), f.Acks,
 			f.Idempotent, f.Compression, plan.FormatDuration(f.Linger))
@@ -33,7 +33,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		if t := f.Transaction; t != nil {
 			line += fmt.Sprintf(", transactions of %s, %s of them aborted", text.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
 		}
-		r.Flows = append(r.Flows, line+f.ClientSettings())
+		r.Flows = append(r.Flows, line+f.ClientSettings()+c.Plan.DescribeStep(i))
 	}
 	for _, f := range c.Plan.Consume {
 		if f.Process != nil {

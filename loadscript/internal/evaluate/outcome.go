@@ -18,6 +18,7 @@ import (
 // Outcome is what is known about a scenario besides its metrics. A live run and a merge of segments both fill it in.
 type Outcome struct {
 	Counts   pace.Counts
+	Entities report.Entities
 	Drain    report.Drain
 	Verdicts []ledger.Verdict // by topic, in script order
 	Findings []report.Finding // about validity

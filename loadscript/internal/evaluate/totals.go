@@ -154,6 +154,7 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 	t := &r.Totals
 	t.Offered, t.Handed, t.Dropped, t.Pressed = ev.outcome.Counts.Offered, ev.outcome.Counts.Sent,
 		ev.outcome.Counts.Dropped, ev.outcome.Counts.Backpressured
+	t.Entities = ev.outcome.Entities
 	all := ev.metrics.Sum(0, ev.metrics.SlotCount(), "")
 	t.Acked, t.Failed, t.Unknown, t.Late, t.Aborted = all.Acked, all.Failed, all.Unknown, all.Late, all.Aborted
 	t.Bytes, t.Unconfirmed, t.ProbeRecords = all.Bytes, all.Unconfirmed, ev.outcome.ProbeRecords

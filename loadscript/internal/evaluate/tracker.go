@@ -84,7 +84,7 @@ func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
 // setEnd sets the end of the tracker's period, and what depends on it.
 func (w *tracker) setEnd(c *workload.Schedule, end time.Duration) {
 	w.w.To = end
-	w.planned = plan.CumulativeRecords(c.Plan.Stages, end) - plan.CumulativeRecords(c.Plan.Stages, w.w.From)
+	w.planned = c.Plan.Due(end) - c.Plan.Due(w.w.From)
 	w.restWindow = workload.Window{From: end, To: end}
 	if w.plan.Window > 0 && end > w.w.From {
 		w.restWindow.From -= (end - w.w.From) % w.plan.Window

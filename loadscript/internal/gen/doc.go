@@ -10,4 +10,5 @@
 //	    encoded per record is the exception, as are strings with escapes that are encoded or shared.
 //	G4  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.
 //	G5  A shared value is drawn at most once per record, so all its uses in the key, value and headers agree.
+//	G6  The fields of an entity are drawn once, and the random values of its records depend only on the entity.
 package gen

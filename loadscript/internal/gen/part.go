@@ -45,6 +45,9 @@ type compiler struct {
 
 func newCompiler(seed uint64, worker, workers int, record *scope) compiler {
 	c := compiler{seed: seed, worker: uint64(worker), workers: uint64(max(workers, 1)), scope: record}
+	if record != nil && record.step != nil {
+		c.reseeded = record.step.random
+	}
 	if worker < 0 {
 		c.worker, c.backwards = uint64(-1-worker), true
 	}

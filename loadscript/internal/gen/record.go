@@ -2,6 +2,7 @@ package gen
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -31,6 +32,7 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 	r := &Records{scope: newScope()}
 	r.scope.seed = seed
 	valueSeed := seed ^ uint64(n)<<32
+	r.scope.step = newStepState(flow.Step, valueSeed, worker)
 	var err error
 	if flow.Replay != nil {
 		if err := r.scope.openCapture(flow); err != nil {
@@ -57,6 +59,11 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 		}
 		r.Headers = append(r.Headers, v)
 	}
+	if flow.Step != nil {
+		if err := newCompiler(valueSeed, worker, workers, r.scope).compileFields(flow.Step); err != nil {
+			return nil, err
+		}
+	}
 	if flow.Timestamps != nil {
 		r.eventTimes = newEventTimes(flow.Timestamps, valueSeed, worker)
 	}
@@ -66,6 +73,10 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 // Begin starts a record: each shared value is drawn again. nowNs is the Unix time for gen.now().
 func (r *Records) Begin(nowNs int64) {
 	r.scope.record++
+	if s := r.scope.step; s != nil {
+		s.random.to(s.seed)
+		s.seed++
+	}
 	if r.pseudonyms != nil {
 		r.seedPseudonym()
 	}
@@ -90,6 +101,11 @@ type Sample struct {
 func (r *Records) Sample(nowNs int64) Sample {
 	nowNs = r.EventTime(nowNs)
 	r.Begin(nowNs)
+	return r.sample(nowNs)
+}
+
+// sample returns the record that has begun.
+func (r *Records) sample(nowNs int64) Sample {
 	shown := func(g *Values, data []byte) []byte {
 		if g.Null() {
 			return nil
@@ -121,10 +137,11 @@ func (r *Records) Sample(nowNs int64) Sample {
 // scope is the state that the generators of a record have in common.
 type scope struct {
 	record uint64        // number of the current record
-	cells  map[int]*cell // by plan.Value.Shared
+	cells  map[int]*cell // by plan.Value.Shared, or by the negated plan.Value.Entity
 	forks  uint64        // calls of compiler.fork
 	seed   uint64        // the same for all flows of the scenario
 	links  []*link       // each follows those inside it
+	step   *stepState    // nil unless the flow is a step of a lifecycle
 
 	capture  *datafile.Cursor[capture.Record] // nil unless the flow is a replay
 	err      error                            // see Values.Err
@@ -161,11 +178,11 @@ func (c compiler) fork() compiler {
 
 // cell returns the cell of v. All values with the same Shared number get the same one; 0 gets a new one.
 func (c compiler) cell(v plan.Value) (*cell, error) {
-	number := v.Shared
+	number := cmp.Or(-v.Entity, v.Shared)
 	if found := c.scope.cells[number]; found != nil {
 		return found, nil
 	}
-	v.Shared = 0
+	v.Shared, v.Entity = 0, 0
 	c = c.fork()
 	if v.Link != 0 {
 		c.seed = splitMix(c.scope.seed ^ splitMix(uint64(v.Link)))
@@ -180,6 +197,9 @@ func (c compiler) cell(v plan.Value) (*cell, error) {
 	made.source.root, err = compile(v)
 	if number != 0 {
 		c.scope.cells[number] = made
+	}
+	if number < 0 {
+		c.scope.step.addField(-number, made)
 	}
 	if v.Link != 0 {
 		c.scope.links = append(c.scope.links, &link{made, c.reseeded, c.worker, c.workers})
@@ -214,7 +234,7 @@ const (
 // use compiles a shared value or a field.
 func (c compiler) use(v plan.Value, as rendering) (part, error) {
 	p := use{as: as}
-	for ; v.Kind == plan.ValueField && len(v.List) == 1; v = v.List[0] {
+	for ; v.Kind == plan.ValueField && len(v.List) == 1 && v.Entity == 0; v = v.List[0] {
 		p.path = append([]string{v.Text}, p.path...)
 	}
 	var err error

@@ -151,8 +151,8 @@ func (s *Sampler) take(final bool) Sample {
 	}
 	s.mu.Unlock()
 	traffic := now.since(before)
-	delta, stages := traffic[0], m.schedule.Plan.Stages
-	scheduled := plan.CumulativeRecords(stages, now.at) - plan.CumulativeRecords(stages, before.at)
+	delta := traffic[0]
+	scheduled := m.schedule.Plan.Due(now.at) - m.schedule.Plan.Due(before.at)
 	self, brokers := s.self.sample(os.Getpid()), s.brokers.sample()
 	row := report.Second{
 		TNs: int64(now.at), WidthNs: int64(now.at - before.at), Offered: scheduled * m.schedule.Segment.Fraction(),

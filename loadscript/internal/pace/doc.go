@@ -15,4 +15,5 @@
 //	A2  Intended times depend only on the plan and the seed, never on the clock.
 //	A3  A record is never sent before its intended time.
 //	A4  A record that is more than LateLimit late, or unsent at the Deadline, is dropped and counted.
+//	A5  A step of an entity is sent only after its predecessor is acknowledged (Entities). LateLimit counts from then.
 package pace

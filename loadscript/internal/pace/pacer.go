@@ -12,6 +12,7 @@ type Dispatch struct {
 	Intended      time.Duration // its scheduled time
 	Now           time.Duration // the actual time; >= Intended (A3)
 	Backpressured bool          // the in-flight limit delayed it or an earlier record of the same backlog
+	Entity        *Entity       // nil unless the record is a step of a lifecycle
 }
 
 // Sink receives records from a Pacer. All calls come from the goroutine that calls Run.

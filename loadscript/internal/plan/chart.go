@@ -178,7 +178,7 @@ func (s *Scenario) chartStages(out *chartWriter) {
 	table := columns.Table{Indent: "  ", Header: []string{"", "stage", "start", "duration", "rate", "records"}}
 	var start time.Duration
 	for i, st := range s.Stages {
-		n := CumulativeRecords(s.Stages, start+st.Duration) - CumulativeRecords(s.Stages, start)
+		n := s.Due(start+st.Duration) - s.Due(start)
 		table.Add(string(stageLetter(i)), st.Name, FormatDuration(start),
 			FormatDuration(st.Duration), st.describeRate(),
 			humanize.Count(int64(math.Round(n))))
@@ -278,8 +278,12 @@ func (s *Scenario) chartTotals(out *chartWriter) {
 	if s.Executor == nil {
 		row("peak", "%s, %s/s", FormatRate(t.PeakRate), FormatSize(t.PeakRate*s.MeanValueSize()))
 	}
-	for _, f := range s.Produce {
-		row("produce", "%s", f.describe())
+	if s.HasLifecycle() {
+		count, bytes := s.OpenEntities()
+		row("entities", "about %s open at once, in %s of memory", humanize.Count(int64(math.Round(count))), FormatSize(math.Round(bytes)))
+	}
+	for i, f := range s.Produce {
+		row("produce", "%s", f.describe()+s.DescribeStep(i))
 	}
 	for _, f := range s.Consume {
 		if f.Share != nil {

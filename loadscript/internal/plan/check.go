@@ -97,6 +97,7 @@ func checkScenario(found *problems, flows *flowChecker, s *Scenario) {
 	}
 	flows.scenario(s)
 	(&loadChecker{found, s}).scenario()
+	checkLifecycles(found, s)
 	(&faultChecker{found, s}).scenario()
 	(&thresholdChecker{found, s}).scenario()
 }

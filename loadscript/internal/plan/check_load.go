@@ -34,7 +34,7 @@ func (c *loadChecker) weights() {
 			c.add(p.Pos, "weight", "a flow has either a weight or its own rate", example)
 		case p.Weight > 0 && c.s.Closed():
 			c.add(p.Pos, "weight", fmt.Sprintf("%s(…) has no rate to divide by weight", c.s.Executor.Kind), `rate = "1k/s", duration = "30s"`)
-		case weighted && p.Weight == 0 && p.Rate == 0:
+		case weighted && p.Weight == 0 && p.Rate == 0 && !p.Follows():
 			c.add(p.Pos, "", "another flow has a weight, so this one needs a weight or its own rate", example)
 		}
 	}

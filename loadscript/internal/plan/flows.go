@@ -28,7 +28,7 @@ func (s *Scenario) OwnRate() float64 {
 func (s *Scenario) Sharing() int {
 	n := 0
 	for _, p := range s.Produce {
-		if p.Rate == 0 {
+		if p.Rate == 0 && !p.Follows() {
 			n++
 		}
 	}
@@ -37,7 +37,10 @@ func (s *Scenario) Sharing() int {
 
 // Interleaves reports whether produce flow i shares the rate evenly. Such flows all get the same stages, and each sends
 // every Sharing()th record. Any other flow has stages of its own.
-func (s *Scenario) Interleaves(i int) bool { return s.Produce[i].Rate == 0 && s.Produce[i].Weight == 0 }
+func (s *Scenario) Interleaves(i int) bool {
+	p := &s.Produce[i]
+	return p.Rate == 0 && p.Weight == 0 && !p.Follows()
+}
 
 // SharedFraction returns the fraction of the shared rate that produce flow i gets, if it has no rate of its own.
 func (s *Scenario) SharedFraction(i int) float64 {
@@ -82,6 +85,9 @@ func (s *Scenario) FlowStages(i int, stages []Stage) []Stage {
 
 // FlowRecords is the (real) number of records of produce flow i that are due in [0, t).
 func (s *Scenario) FlowRecords(i int, t time.Duration) float64 {
+	if s.Produce[i].Follows() {
+		return s.stepRecords(i, t)
+	}
 	n := CumulativeRecords(s.FlowStages(i, s.Stages), t)
 	if s.Interleaves(i) {
 		n /= float64(s.Sharing())
@@ -91,10 +97,10 @@ func (s *Scenario) FlowRecords(i int, t time.Duration) float64 {
 
 // ShareOf returns the fraction of all records that produce flow i offers.
 func (s *Scenario) ShareOf(i int) float64 {
-	if s.OwnRate() == 0 {
+	if s.OwnRate() == 0 && !s.HasLifecycle() {
 		return s.SharedFraction(i)
 	}
-	if all := CumulativeRecords(s.Stages, s.Duration()); all > 0 {
+	if all := s.Due(s.Duration()); all > 0 {
 		return s.FlowRecords(i, s.Duration()) / all
 	}
 	return 1 / float64(len(s.Produce))
@@ -148,9 +154,10 @@ func (v *Value) rows() int {
 // SendsProbes reports whether produce flow i sends probe records before the load. A probe looks like the flow's
 // records, so it would repeat a row that the flow sends only once, precede the earlier rows of its key, or have a
 // shared ID that the other flows lack. A streamed file has no rows to spare, because it is read only forwards.
+// The probe of a step would be an event of no entity.
 func (s *Scenario) SendsProbes(i int) bool {
 	p := &s.Produce[i]
-	return !p.NoProbes && !s.SendsRowsOnce(i) && !p.OrdersRows() && !p.Streams() &&
+	return !p.NoProbes && p.Step == nil && !s.SendsRowsOnce(i) && !p.OrdersRows() && !p.Streams() &&
 		!p.has(func(v *Value) bool { return v.Link != 0 })
 }
 
@@ -159,6 +166,9 @@ func (s *Scenario) SendsProbes(i int) bool {
 func (p *Produce) OrdersRows() bool {
 	if p.Replay != nil {
 		return true
+	}
+	if p.Step != nil { // a lifecycle orders its records by entity
+		return false
 	}
 	if !p.Value.hasRows() && !slices.ContainsFunc(p.Headers, func(h Header) bool { return h.Value.hasRows() }) {
 		return false

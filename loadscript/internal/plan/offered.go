@@ -38,9 +38,10 @@ func (s Scenario) Length() (d time.Duration, known bool) {
 	return s.Duration(), true
 }
 
-// Records is the number of records that the scenario offers: those i with TimeOf(i) < Duration().
+// Records is the number of records that the scenario offers: those i with TimeOf(i) < Duration(), and the
+// expected later steps of lifecycles.
 func (s Scenario) Records() int64 {
-	return int64(wholeRecords(CumulativeRecords(s.Stages, s.Duration())))
+	return int64(wholeRecords(s.Due(s.Duration())))
 }
 
 // PeakRate is the highest offered rate, in records per second.

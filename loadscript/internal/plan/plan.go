@@ -121,6 +121,8 @@ type Produce struct {
 
 	// Replay is nil unless the records come from a capture.
 	Replay *Replay `json:"replay,omitempty"`
+	// Step is nil unless the flow is a step of a lifecycle.
+	Step *Step `json:"step,omitempty"`
 
 	// NoProbes keeps the flow from sending probe records, so that the topic gets exactly the load.
 	NoProbes bool `json:"no_probes,omitempty"`
@@ -236,6 +238,8 @@ type Value struct {
 	File *File `json:"file,omitempty"`
 	// Link identifies a shared value that several flows use. The nth record of each gets the same value.
 	Link int `json:"link,omitempty"`
+	// Entity numbers the values that are drawn once per entity of a lifecycle, from 1. Such a value is also Shared.
+	Entity int `json:"entity,omitempty"`
 	// PerScenario is the distance between the starts of a sequence in successive scenarios. The script adds it to Lo.
 	PerScenario int64 `json:"-"`
 	// Samples marks a pool of random values, whose order means nothing.

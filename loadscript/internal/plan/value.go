@@ -132,7 +132,7 @@ func (v *Value) Walk(visit func(*Value)) {
 	}
 }
 
-// Generators returns the generators of the flow's value, key and headers.
+// Generators returns the generators of the flow's value, key and headers, and of the entities that it begins.
 func (p *Produce) Generators() []*Value {
 	list := []*Value{&p.Value}
 	if p.Key.Value != nil {
@@ -140,6 +140,11 @@ func (p *Produce) Generators() []*Value {
 	}
 	for i := range p.Headers {
 		list = append(list, &p.Headers[i].Value)
+	}
+	if p.Step != nil {
+		for i := range p.Step.Fields {
+			list = append(list, &p.Step.Fields[i])
+		}
 	}
 	return list
 }
@@ -163,6 +168,10 @@ func (p *Produce) Clone() Produce {
 	clone.Headers = slices.Clone(p.Headers)
 	if p.Key.Value != nil {
 		clone.Key.Value = new(*p.Key.Value)
+	}
+	if p.Step != nil {
+		clone.Step = new(*p.Step)
+		clone.Step.Fields = slices.Clone(p.Step.Fields)
 	}
 	for _, v := range clone.Generators() {
 		v.Walk(func(v *Value) { v.Fields, v.List = slices.Clone(v.Fields), slices.Clone(v.List) })

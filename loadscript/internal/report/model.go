@@ -231,6 +231,8 @@ type Totals struct {
 	ProcessRate float64 `json:"process_rate,omitempty"`
 
 	ProbeRecords int64 `json:"probe_records,omitempty"` // written before the load, and in no other count
+
+	Entities Entities `json:"entities,omitzero"` // of lifecycle(…)
 }
 
 // Part holds the results of one topic or consumer group. Counts include the warm-up; rates and latencies do not.

@@ -199,6 +199,9 @@ func cards(s *Scenario) []card {
 	if s.Warns(NotSustained) {
 		list[0].Note, list[0].Class = list[0].Note+"; not sustained", "warn"
 	}
+	if e := t.Entities; e.Started > 0 {
+		list = append(list, card{"Entities", humanize.Count(e.Started), e.summary(), ""})
+	}
 	for _, m := range []struct{ metric, name string }{{"produce.latency", "Produce"}, {"process.latency", "Process"},
 		{"e2e.latency", "End to end"}} {
 		if c, ok := latencyCard(s, m.metric, m.name); ok {

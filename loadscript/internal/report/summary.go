@@ -176,6 +176,9 @@ func (t *textWriter) totals(s *Scenario) {
 		list.Add("offered", FormatRate(n.OfferedRate), humanize.Count(n.Offered)+" records")
 		list.Add("achieved", FormatRate(n.AckedRate), s.outcome()+", "+humanize.ShortBytes(n.Bytes)+" of values")
 	}
+	if e := n.Entities; e.Started > 0 {
+		list.Add("entities", humanize.Count(e.Started), e.summary())
+	}
 	if len(s.Config.Consume) > 0 {
 		list.Add("consumed", FormatRate(n.ConsumeRate),
 			fmt.Sprintf("%s delivered, lag at most %s", humanize.Count(n.Delivered), humanize.Count(s.peakLag())))

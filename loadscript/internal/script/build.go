@@ -61,6 +61,8 @@ type flow struct {
 	others []topicUse
 	// replays holds the flows of a replay(…), which has none of the other fields.
 	replays []replayed
+	// steps holds the flows of a lifecycle(…), which has none of the other fields.
+	steps []plan.Produce
 }
 
 // onTopics completes a flow with the call's topic, or list of topics. The topics divide the flow's rate and weight.

@@ -18,7 +18,8 @@ const since = "0.1"
 const smokeExample = `scenario("smoke", produce("orders"), rate = "1k/s", duration = "30s")`
 
 // builtins lists every function that a script can call, in documentation order.
-var builtins = slices.Concat(scenarioTables, replayTables, stageTables, executorTables, valueTables, faultTables, checkTables, settingTables)
+var builtins = slices.Concat(scenarioTables, replayTables, stageTables, executorTables, valueTables, entityTables,
+	faultTables, checkTables, settingTables)
 
 var clientIDParam = Param{Name: "client_id", Type: optional(typeString), Default: starlark.None, Example: `"checkout"`,
 	Doc: "client.id of the flow's clients, which selects their quota; None: a name that starts with loadscript-"}
@@ -30,7 +31,7 @@ var scenarioTables = []*Builtin{
 		Doc: "Declares a load test: its flows and their rate over time. Scenarios run sequentially in declaration order, " +
 			"unless beside is set. Define the load with stages, with rate and duration, or with an executor.",
 		Rest: &Param{Name: "flows", Type: typeFlow,
-			Doc: "produce(…), replay(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate, evenly or by weight"},
+			Doc: "produce(…), lifecycle(…), replay(…), consume(…), share_consume(…), process(…), watch(…) and replies(…); produce flows without their own rate share the scenario's rate, evenly or by weight"},
 		Params: []Param{
 			{Name: "name", Type: typeName, Doc: "unique name, shown in the report", Example: `"spike"`},
 			{Name: "stages", Type: optional(typeStages), Default: starlark.None,
@@ -213,6 +214,8 @@ var scenarioTables = []*Builtin{
 	},
 	shareConsumeTable,
 	repliesTable,
+	lifecycleTable,
+	stepTable,
 	{
 		Name: "txn", Since: since, Max: 1,
 		Returns: "transactions, for produce(transaction = …) and process(transaction = …)", build: buildTxn,
@@ -325,6 +328,7 @@ var moduleDocs = []Module{
 	{"gen", "Record value generators."},
 	{"sizes", "Distributions of value sizes."},
 	{"keys", "Generators of numbered IDs, for keys, values and headers."},
+	{"delays", "Distributions of the time between the steps of a lifecycle."},
 	{"timestamps", "Distributions of event times, relative to the send time."},
 	{"target", "Fault targets. Roles such as leader are resolved when the fault starts."},
 	{"fault", "Fault injection."},

@@ -21,8 +21,8 @@ type Module struct{ Name, Doc string }
 func Language() Reference {
 	return Reference{
 		Builtins:  builtins,
-		Scenarios: slices.Concat(scenarioTables, replayTables), Stages: stageTables, Executors: executorTables, Values: valueTables,
-		Faults: faultTables, Checks: checkTables, Settings: settingTables,
+		Scenarios: slices.Concat(scenarioTables, replayTables), Stages: stageTables, Executors: executorTables,
+		Values: slices.Concat(valueTables, entityTables), Faults: faultTables, Checks: checkTables, Settings: settingTables,
 		Tests: testTables, Modules: moduleDocs, Example: smokeExample,
 	}
 }

@@ -48,6 +48,7 @@ func buildScenario(c *call) (any, error) {
 	s.AllowRepeatedIDs = arg[bool](c, "allow_repeated_ids")
 	s.Stream = c.stream(s.Seed)
 	c.s.excuseConversions(s.Name)
+	unlinkSteps(c, &s)
 	addLoad(c, &s)
 	separateSequences(&s)
 	addReplies(c, &s)
@@ -84,6 +85,12 @@ func separateSequences(s *plan.Scenario) {
 func addFlow(s *plan.Scenario, f flow) {
 	if f.replies != nil || f.replays != nil {
 		return // see addReplies and addLoad
+	}
+	if f.steps != nil {
+		for i := range f.steps {
+			s.Produce = append(s.Produce, f.steps[i].Clone())
+		}
+		return
 	}
 	if f.watch != nil {
 		s.Watch = append(s.Watch, *f.watch)
@@ -226,6 +233,10 @@ func addExecutor(c *call, s *plan.Scenario, e executor) {
 func inRecords(c *call, s *plan.Scenario, r units.Rate, param string) (float64, bool) {
 	if !r.Bytes {
 		return r.PerSecond, true
+	}
+	if s.HasLifecycle() {
+		c.reject(param, "with a lifecycle(…), a rate cannot be in bytes: the stages count entities, and thresholds count records", "", `"100/s"`)
+		return 0, false
 	}
 	size := 0.0
 	for i, p := range s.Produce {

@@ -96,6 +96,7 @@ func (c *call) chooseEncoding(v *plan.Value, recordUses map[int]int, needsJSON b
 	for number, n := range sharedUses(v) {
 		alone = alone && n == recordUses[number]
 	}
+	alone = alone && !v.UsesEntity()
 	if e.limit == 0 {
 		// Another flow may use a gen.shared too, which a pool of samples would not follow.
 		v.Walk(func(v *plan.Value) { alone = alone && v.Link == 0 })

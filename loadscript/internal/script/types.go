@@ -303,7 +303,7 @@ func unpackTopicName(c *conv, v starlark.Value) any {
 }
 
 func unpackFlow(c *conv, v starlark.Value) any {
-	if b := result(c, v, wantFlow, "produce", "replay", "consume", "share_consume", "process", "watch", "replies"); b != nil {
+	if b := result(c, v, wantFlow, "produce", "lifecycle", "replay", "consume", "share_consume", "process", "watch", "replies"); b != nil {
 		return b
 	}
 	return nil

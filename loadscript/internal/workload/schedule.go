@@ -131,8 +131,7 @@ func (c *Schedule) OfferedRate(r *report.Scenario, w Window) float64 {
 	if w.To <= w.From {
 		return 0
 	}
-	return (plan.CumulativeRecords(c.Plan.Stages, w.To) - plan.CumulativeRecords(c.Plan.Stages,
-		w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
+	return (c.Plan.Due(w.To) - c.Plan.Due(w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
 }
 
 // TopicRate returns the mean planned rate of a topic over w, or 0 if an executor drives the load.
