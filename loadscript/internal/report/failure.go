@@ -103,6 +103,7 @@ func (s *section) arrangePlots() {
 		// metrics holds prefixes of the thresholds that the plot explains.
 		metrics string
 	}
+	byTimestamp := s.Config.MeasuresByTimestamp()
 	failed := func(p plot) bool { return slices.ContainsFunc(strings.Fields(p.metrics), s.Fails) }
 	for _, p := range failedFirst([]plot{
 		{"rate", s.Writes || s.Reads || len(s.Watched) > 0, true, "produce.rate consume.rate process.rate errors.rate dropped"},
@@ -113,7 +114,7 @@ func (s *section) arrangePlots() {
 		{"parts", s.PartSeries, false, ""},
 		{"partlatency", s.PartSeries, false, ""},
 		{"heat", s.Heat, false, ""},
-		{"e2e", s.Reads && s.Writes, false, "e2e.latency"},
+		{"e2e", (s.Reads && s.Writes) || byTimestamp, byTimestamp && !s.Writes, "e2e.latency"},
 		{"process", s.Processes, false, "process.latency"},
 		{"throttle", s.Throttled, false, "produce.throttle_time consume.throttle_time"},
 		{"silences", len(s.Silences) > 0, false, "produce.unavailable"},

@@ -3,6 +3,8 @@ package report
 import (
 	"slices"
 	"testing"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 // withBreakdown gives a run two partitions, of which the second is slow.
@@ -24,6 +26,20 @@ func TestFailedMetricComesFirst(t *testing.T) {
 	got := []string{sec.Failures[0].Name, sec.Checks[0].Name, sec.Metrics[0].Name, sec.Overview[0].Plot}
 	if want := []string{expr, expr, "e2e.latency", "e2e"}; !slices.Equal(got, want) || slices.Contains(sec.Details, sec.Overview[0]) {
 		t.Errorf("first card, check, latency and plot: %q, want %q; details %v", got, want, sec.Details)
+	}
+}
+
+func TestConsumerOnlyScenarioShowsLatencyByTimestamp(t *testing.T) {
+	for _, byTimestamp := range []bool{false, true} {
+		s := &passingRun().Scenarios[0]
+		s.Config.Produce, s.Totals.Handed = nil, 0
+		s.Config.Consume = []plan.Consume{{ByTimestamp: byTimestamp}}
+		sec := newSection(0, s, 1)
+		hasPlot := slices.ContainsFunc(sec.Overview, func(f figure) bool { return f.Plot == "e2e" })
+		hasCard := slices.ContainsFunc(sec.Cards, func(c card) bool { return c.Name == "End to end p99" })
+		if hasPlot != byTimestamp || hasCard != byTimestamp {
+			t.Errorf("by timestamp: %t, but plot: %t, card: %t", byTimestamp, hasPlot, hasCard)
+		}
 	}
 }
 

@@ -190,6 +190,9 @@ func cards(s *Scenario) []card {
 			list = []card{{"Records", humanize.Count(t.Delivered), "read", ""},
 				{"Mean rate", FormatRate(t.ConsumeRate), "over the whole run, idle time included", ""}}
 		}
+		if c, ok := latencyCard(s, "e2e.latency", "End to end"); ok && s.Config.MeasuresByTimestamp() {
+			list = append(list, c)
+		}
 		if !s.aboutLag() {
 			list = append(list, lagCard(s))
 		}
