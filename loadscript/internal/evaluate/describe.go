@@ -48,10 +48,7 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		if f.Group != "" {
 			reader = fmt.Sprintf("group %s, %s", f.Group, text.Plural(max(f.Members, 1), "member"))
 		}
-		line := fmt.Sprintf("consume %s: %s, from %s, %s", f.Topic.Name, reader, f.Start, f.Isolation)
-		if f.ByTimestamp {
-			line += ", latency from record timestamps"
-		}
+		line := fmt.Sprintf("consume %s: %s, from %s, %s", f.Topic.Name, reader, f.Start, f.Isolation) + f.DescribeInspection()
 		if f.ThinkTime > 0 {
 			line += ", think time " + plan.FormatDuration(f.ThinkTime)
 		}

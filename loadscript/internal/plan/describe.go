@@ -171,6 +171,17 @@ func (w Watch) Describe(drain time.Duration) string {
 	return strings.Join(append(words, wordIf(!w.NoDrain, "up to "+FormatDuration(drain)+" to drain")...), ", ")
 }
 
+// DescribeInspection lists what the flow measures and checks in its records. Each item begins with a comma.
+func (c Consume) DescribeInspection() (s string) {
+	if c.ByTimestamp {
+		s += ", latency from record timestamps"
+	}
+	if c.Schema != nil {
+		s += ", values in " + cmp.Or(c.Schema.Message, c.Schema.Kind)
+	}
+	return s + describeConditions("expecting", c.Expect)
+}
+
 func (c Consume) describe() string {
 	s := fmt.Sprintf("%s: one consumer of all partitions, no group", c.Topic.Name)
 	if c.Group != "" {
@@ -191,13 +202,7 @@ func (c Consume) describe() string {
 	if c.Late {
 		s += ", starts after " + FormatDuration(c.StartAfter)
 	}
-	if c.ByTimestamp {
-		s += ", latency from record timestamps"
-	}
-	if c.Schema != nil {
-		s += ", values in " + cmp.Or(c.Schema.Message, c.Schema.Kind)
-	}
-	s += describeConditions("expecting", c.Expect)
+	s += c.DescribeInspection()
 	switch c.Commit.Kind {
 	case "every":
 		s += ", commits every " + FormatDuration(c.Commit.Every)
