@@ -28,11 +28,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func lastRelease() string {
-	earlier := release.Earlier()
-	return earlier[len(earlier)-1].Version
-}
-
 // firstClustered is the first release that runs as a cluster. It has no schema registry.
 const firstClustered = "0.2"
 

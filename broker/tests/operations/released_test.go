@@ -7,8 +7,14 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/release"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+func lastRelease() string {
+	earlier := release.Earlier()
+	return earlier[len(earlier)-1].Version
+}
 
 // The data directories of the last releases open whole after a kill, also after a repair. 0.6 kept no copy of its
 // checkpoint.
