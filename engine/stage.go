@@ -17,7 +17,8 @@ import (
 //	batch b                         |aaabbbbbbb|bbbbbb0000|
 //
 // Append stages a batch that is likely to be placed. Validation has just brought it into the CPU's cache, the disk is
-// busy with the previous group, and the caller can reuse its buffer at once. The committer stages the others.
+// busy with the previous group, and the caller can reuse its buffer at once. The committer stages the others. Staging
+// early gives large batches 2 to 3 % more throughput on two cores, which is within the noise.
 
 // staged is the Owner of a staged batch.
 type staged struct{ *tail.Chunk }

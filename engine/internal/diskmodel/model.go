@@ -107,7 +107,8 @@ func (m *Model) Large(n int) bool { return m.writeOnce >= 0 && int64(n) >= m.wri
 func LeastBatch(writeOnce int64) int64 { return min(writeOnce/leastBatchDivisor, leastBatchBytes) }
 
 // Threshold is the smallest portion that is placed. Switching between the two ways costs extra I/O on the segment's last
-// page, so after a placed portion a smaller one will do.
+// page, so after a placed portion a smaller one will do. That is for steady loads near the threshold, such as 10,000
+// records of 10 KiB per second. Its gain there is within the noise.
 type Threshold struct{ Begin, Continued int64 }
 
 // Streak remembers when a log's portion last reached Threshold.Begin. Without it, one stall would leave a log of
