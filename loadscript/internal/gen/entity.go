@@ -11,7 +11,7 @@ import (
 // as a varint. A later step fills its cells from those bytes instead of drawing them.
 //
 // The order in which a worker sends its steps depends on the broker's responses. Each record therefore seeds its
-// generators anew, so that its random values depend only on its entity.
+// generators again, so that its random values depend only on its entity.
 
 // stepState is what the generators of a lifecycle's step have in addition.
 type stepState struct {

@@ -38,7 +38,7 @@ func checkLifecycles(found *problems, s *Scenario) {
 	for _, r := range s.AllReplies() {
 		if len(r.When) == 0 && !r.ExpectsNone() && s.repeatsRequestID(r) {
 			found.add(r.Pos, "match", fmt.Sprintf("an entity sends several requests to %q with the same ID: "+
-				"match by a part that each step draws anew, or select one step with when", r.To),
+				"match by a part that each step generates separately, or select one step with when", r.To),
 				`value = dict(order, event = gen.uuid()) in the steps, and match = "value.event"`)
 		}
 	}

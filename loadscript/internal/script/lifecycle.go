@@ -109,6 +109,8 @@ func buildLifecycle(c *call) (any, error) {
 	if len(c.problems) > 0 || c.broken {
 		return nil, nil
 	}
+
+	// Each step becomes a produce flow of its own, with the lifecycle's producer settings.
 	flows := make([]plan.Produce, len(steps))
 	for i, st := range steps {
 		p := plan.Produce{
@@ -119,10 +121,13 @@ func buildLifecycle(c *call) (any, error) {
 		}
 		flows[i] = p.Clone()
 	}
+
+	// Only the first step has a rate: it begins the entities, and the others follow from it.
 	flows[0].Weight = arg[float64](c, "weight")
 	if c.has("rate") {
 		setRate(c, &flows[0], arg[units.Rate](c, "rate"))
 	}
+
 	numberFields(flows)
 	c.checkStepKeys(flows)
 	for i := range flows {
@@ -243,7 +248,7 @@ func (c *call) completeStep(p *plan.Produce) {
 	c.problems = c.problems[:before]
 }
 
-// unlinkSteps makes each record of a step draw its gen.shared values anew. A link pairs the nth records of flows, and
+// unlinkSteps makes each record of a step draw its own gen.shared values. A link pairs the nth records of flows, and
 // those of two steps belong to different entities.
 func unlinkSteps(c *call, s *plan.Scenario) {
 	linked := map[int]bool{}

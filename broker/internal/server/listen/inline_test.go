@@ -240,8 +240,8 @@ func TestInlineResponsesFillTheSocket(t *testing.T) {
 	})
 }
 
-// The reader answers each key update with a write, which must neither wait nor take unbounded memory, whoever has
-// written the last response. Go's client cannot ask for a key update, so the test writes in the reader's place.
+// The reader answers each key update with a write, which must neither wait nor take unbounded memory, after an
+// inline response and after the writer's. Go's client cannot ask for a key update, so the test writes in the reader's place.
 func TestKeyUpdatesThatAreNotReadDoNotBlock(t *testing.T) {
 	for _, last := range []string{"inline", "writer"} {
 		t.Run(last, func(t *testing.T) {
