@@ -29,14 +29,15 @@ type packer struct {
 	s      *sender
 	buf    []byte
 	filled int
+	wait   bool // writes may wait for the client
 }
 
 // sendChunks sends everything in o. It uses single-record chunks if o is small or there is no scratch memory.
-func (s *sender) sendChunks(o *Out) (err error) {
+func (s *sender) sendChunks(o *Out, wait bool) (err error) {
 	if o.pending() <= recordBytes || !s.borrow(chunkBytes+encryptedBytes) {
 		buf := records.Get().(*[recordBytes]byte)
 		defer records.Put(buf)
-		return (&packer{s: s, buf: buf[:]}).all(o)
+		return (&packer{s: s, buf: buf[:], wait: wait}).all(o)
 	}
 	chunk := plainChunks.Get().(*[chunkBytes]byte)
 	defer plainChunks.Put(chunk)
@@ -46,7 +47,7 @@ func (s *sender) sendChunks(o *Out) (err error) {
 		s.tlsSocket.hold(buf[:])
 		defer func() { err = errors.Join(err, s.tlsSocket.release()) }()
 	}
-	return (&packer{s: s, buf: chunk[:]}).all(o)
+	return (&packer{s: s, buf: chunk[:], wait: wait}).all(o)
 }
 
 func (p *packer) all(o *Out) error {
@@ -132,7 +133,11 @@ func (p *packer) flush() error {
 	if p.filled == 0 {
 		return nil
 	}
-	p.s.arm()
+	if p.wait {
+		if err := p.s.beginStep(); err != nil {
+			return err
+		}
+	}
 	p.s.count.CopiedBytes.Add(int64(p.filled))
 	_, err := p.s.conn.Write(p.buf[:p.filled])
 	p.filled = 0

@@ -23,7 +23,7 @@ type input struct {
 	deadline  *sockets.ReadDeadline
 	buf       *[readAhead]byte // pooled; nil if nothing is buffered
 	left      []byte           // the unread part of buf
-	first     [1]byte
+	first     [4]byte          // for the size prefix, where waiting must not hold a buffer
 
 	// The callback of raw.Read with its argument and results, kept here so that a read allocates nothing.
 	callback func(uintptr) bool

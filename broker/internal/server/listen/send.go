@@ -81,17 +81,11 @@ func (s *sender) send(o *Out) error {
 		o.buf = slices.Clone(o.buf)
 	}
 	defer s.disarm()
-	if g := s.tlsSocket; g != nil {
-		begin := g.writing.now()
-		defer func() { s.work.Add(g.writing.now() - begin) }()
-		s.arm() // first, because the reader's writes may wait from now on too
-		defer g.stopWaiting()
-		if err := g.resumeWaiting(); err != nil {
-			return err
-		}
+	if s.tlsSocket != nil {
+		return s.sendTLS(o)
 	}
 	if s.raw == nil {
-		return s.sendChunks(o)
+		return s.sendChunks(o, true)
 	}
 	from := 0
 	for _, sp := range o.spans {
@@ -106,8 +100,34 @@ func (s *sender) send(o *Out) error {
 	return s.bytes(o.buf[from:], 0)
 }
 
-// arm sets the write deadline for the next step. On a bare socket that is done only when a write would block, since a
-// deadline is a runtime timer.
+// sendTLS writes a response of one record without waiting, like an inline one. That needs a deadline only if the socket
+// does not take all of it.
+func (s *sender) sendTLS(o *Out) error {
+	g := s.tlsSocket
+	begin := g.writing.now()
+	defer func() {
+		g.stopWaiting()
+		s.work.Add(g.writing.now() - begin)
+	}()
+
+	wait := o.pending() > recordBytes || !s.canTry() || g.hasUnsent()
+	if err := s.sendChunks(o, wait); err != nil || !g.hasUnsent() {
+		return err
+	}
+	return s.beginStep()
+}
+
+// beginStep lets the next write of a chunk wait for the client until a new deadline. It sends what TLS has kept.
+func (s *sender) beginStep() error {
+	s.arm() // first, because the reader's writes may wait from now on too
+	if s.tlsSocket == nil {
+		return nil
+	}
+	return s.tlsSocket.resumeWaiting()
+}
+
+// arm sets the write deadline for the next step. The sender avoids that unless a write may block, since a deadline is a
+// runtime timer.
 func (s *sender) arm() {
 	s.armed = true
 	_ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout)) // an error shows at the next write

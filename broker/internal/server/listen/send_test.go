@@ -94,6 +94,43 @@ func TestWriteTimesOutInAnyPartOfAResponse(t *testing.T) {
 	}
 }
 
+// tlsSenderPair is senderPair for a TLS connection, without the encryption.
+func tlsSenderPair(t *testing.T, timeout time.Duration) (*sender, *deadlines, net.Conn) {
+	t.Helper()
+	_, here, there := senderPair(t, timeout)
+	g, err := newTLSSocket(here)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.stopWaiting()
+	return &sender{conn: g, tlsSocket: g, count: new(Counters), timeout: timeout}, here, there
+}
+
+func TestTLSSetsOneDeadlineForEachChunkThatMayWait(t *testing.T) {
+	// The last call clears the deadline.
+	for size, want := range map[int]int32{100: 0, recordBytes: 0, recordBytes + 1: 2, chunkBytes + 1: 3} {
+		s, here, there := tlsSenderPair(t, time.Hour)
+		go func() { _, _ = io.CopyN(io.Discard, there, int64(size)) }()
+		err := s.send(&Out{buf: make([]byte, size)})
+		if n := here.writes.Load(); err != nil || n != want || !here.lastWrite.IsZero() {
+			t.Errorf("%d bytes: the write deadline was set %d times, last to %v; want %d times (%v)", size, n, here.lastWrite, want, err)
+		}
+	}
+}
+
+func TestTLSWriteTimesOutForAnySize(t *testing.T) {
+	for _, size := range []int{1000, recordBytes, 4 << 20} {
+		s, _, _ := tlsSenderPair(t, time.Millisecond)
+		var err error
+		for err == nil {
+			err = s.send(&Out{buf: make([]byte, size)})
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("responses of %d bytes that the client does not read: %v", size, err)
+		}
+	}
+}
+
 type countedRelease struct{ n int }
 
 func (r *countedRelease) Release() { r.n++ }

@@ -14,7 +14,8 @@ import (
 //
 // An inline response must not wait for the client, but crypto/tls cannot resume a partial write. Its reader also writes,
 // and holds the lock for all writes meanwhile. So writes wait only while the connection has a write deadline (L3): during the
-// handshake, sender.send and close_notify. Otherwise they return at once, and tlsSocket keeps what the socket does not take.
+// handshake, after sender.beginStep, and in close_notify. Otherwise they return at once, and tlsSocket keeps what the
+// socket does not take.
 type tlsSocket struct {
 	net.Conn
 
@@ -30,8 +31,8 @@ type tlsSocket struct {
 	unsent []byte // precedes all later writes
 }
 
-// maxUnsent bounds tlsSocket.unsent. An inline response takes half of it at most. Only a client that asks for key updates
-// and never reads them can fill the rest.
+// maxUnsent bounds tlsSocket.unsent. A response that does not wait takes about half of it. Only a client that asks for
+// key updates and never reads them can fill the rest.
 const maxUnsent = 2 * recordBytes
 
 var errUnreadKeyUpdates = errors.New("the client asks for TLS key updates, but does not read them")
