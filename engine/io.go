@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/uring"
+	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // ringEntries is how many syncs may be in the ring at once.
@@ -90,15 +91,20 @@ func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	if o.IO == "buffered" {
 		how.noDirect.set(errBuffered)
 	}
+	var base disk.FS = disk.OS{}
+	if layers, ok := o.FS.(enginectl.DiskLayers); ok {
+		base, o.FS = layers.Below(), nil
+		defer func() { o.FS = layers.Above(o.FS) }()
+	}
 	switch {
 	case o.FS != nil:
 		how.backEnd = "custom file system"
 		return nopCloser{}, how, nil
 	case o.IO == "sync", o.IO == "buffered":
-		o.FS, how.backEnd = disk.OS{}, "system calls, as configured"
+		o.FS, how.backEnd = base, "system calls, as configured"
 		return nopCloser{}, how, nil
 	}
-	u, err := uring.Open(disk.OS{}, ringEntries)
+	u, err := uring.Open(base, ringEntries)
 	switch {
 	case err == nil:
 		u.OnFailure(func(err error) {
@@ -110,7 +116,7 @@ func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	case o.IO == "uring":
 		return nil, how, fmt.Errorf("io_uring was requested but is unavailable: %w; `auto` falls back to system calls", err)
 	}
-	o.FS, how.backEnd = disk.OS{}, syscallDescription(err)
+	o.FS, how.backEnd = base, syscallDescription(err)
 	return nopCloser{}, how, nil
 }
 

@@ -2,7 +2,6 @@ package brokertest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -27,9 +26,6 @@ type Broker struct {
 	broker *broker.Broker // nil while it is down
 	killed *atomic.Bool   // of the current run: its disk operations fail, and it logs nothing
 }
-
-// errKilled fails the disk operations that a killed broker still attempts.
-var errKilled = errors.New("the broker was killed")
 
 func newBroker(c *Cluster, m child.Member) *Broker {
 	b := &Broker{c: c, member: m, webPort: freeport.Find(c.t, 1)[0]}
@@ -106,19 +102,8 @@ func (b *Broker) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var fs disk.FS = disk.OS{}
-	if b.memory != nil {
-		fs = b.memory
-	}
-	killed := new(atomic.Bool)
-	fs = disk.Inject(fs, func(disk.Op, string) error {
-		if killed.Load() {
-			return errKilled
-		}
-		return nil
-	})
-	b.killed = killed
-	b.broker, err = broker.New(ctx, broker.Options{Config: config, FS: b.faults.Over(fs), Logger: b.c.logs.logger(b.ID(), killed)})
+	b.killed = new(atomic.Bool)
+	b.broker, err = broker.New(ctx, broker.Options{Config: config, FS: b.fileSystem(), Logger: b.c.logs.logger(b.ID(), b.killed)})
 	if err != nil {
 		return fmt.Errorf("start broker %d: %w", b.ID(), err)
 	}

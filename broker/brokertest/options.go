@@ -31,8 +31,8 @@ type user struct {
 func Brokers(n int) Option { return func(o *options) { o.brokers = n } }
 
 // OnDisk keeps the data in a temporary directory instead of in memory. Use it for tests that write more than about a
-// hundred megabytes. The brokers still use neither io_uring nor direct I/O, whatever disk.io says, because Kill must be able
-// to stop every write. To measure the storage engine, use broker.New or the program.
+// hundred megabytes. The brokers then write with io_uring where it is available, but without direct I/O, whatever disk.io
+// says. To measure the storage engine, use broker.New or the program.
 func OnDisk() Option { return func(o *options) { o.onDisk = true } }
 
 // Set gives broker settings as key=value, with Kafka's keys, as in "auto.create.topics.enable=false".

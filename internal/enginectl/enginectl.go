@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/steady"
 )
 
@@ -84,6 +85,15 @@ type Engine interface {
 
 	// SteadyTime is the engine's own method. With it, an Engine is a member's lifecycle.ExpiryClock.
 	SteadyTime() time.Time
+}
+
+// DiskLayers is an Options.FS that injects faults into the real file system. The engine still chooses its backend by
+// Options.IO, and puts that between the two layers.
+type DiskLayers interface {
+	// Below returns the file system for the backend's system calls. io_uring bypasses it for the operations of a disk.Queue.
+	Below() disk.FS
+	// Above wraps the backend.
+	Above(backend disk.FS) disk.FS
 }
 
 // CopyReader reads the records in set-aside/.
