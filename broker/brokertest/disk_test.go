@@ -3,12 +3,15 @@ package brokertest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -58,5 +61,29 @@ func TestKillStopsWritesOnDisk(t *testing.T) {
 		if got := bytes.Contains(stored, []byte(value)); got != want {
 			t.Errorf("%q is on disk: %t, want %t", value, got, want)
 		}
+	}
+}
+
+// Like io_uring, this backend's queue writes without the layer below it.
+func TestKillStopsTheBackendsQueue(t *testing.T) {
+	b := &Broker{killed: new(atomic.Bool)}
+	fsys := b.fileSystem().(*realDisk).Above(disk.OS{})
+	f, err := fsys.Create(t.TempDir() + "/file")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	q := disk.NewQueue(fsys)
+	defer q.Close()
+
+	for i, want := range []error{nil, errKilled} {
+		op := &disk.WriteOp{File: f, Off: int64(i), Bufs: [][]byte{{1}}}
+		q.Write(op)
+		q.Wait()
+		syncErr := q.Sync([]disk.SyncOp{{File: f}})
+		if size, _ := f.Size(); size != 1 || !errors.Is(op.Err, want) || !errors.Is(syncErr, want) {
+			t.Errorf("write: %v, sync: %v, size %d; want %v and 1", op.Err, syncErr, size, want)
+		}
+		b.killed.Store(true)
 	}
 }
