@@ -31,6 +31,7 @@ const (
 func script(name, repo string, all []block, slow bool) string {
 	var s strings.Builder
 	s.WriteString("set -eu -o pipefail\nbackground= others=\n" +
+		"bin/preflight() { command bin/preflight \"$@\" || test $? = 1; }\n" + // the host need not pass its checks
 		"runs() { jobs -pr | grep -qx $1; }\n" + // the PID of an exited process may have been reused
 		"trap 'for p in $background; do if runs $p; then kill -TERM $p; wait $p || true; fi; done\n" +
 		"for p in $others; do if runs $p; then kill -KILL $p; wait $p || true; fi; done' EXIT\n")
@@ -219,7 +220,7 @@ func canIsolate(t *testing.T) (isolated bool) {
 }
 
 // scratch returns a directory that looks like the repository to a user of the built programs. It is on tmpfs, so that
-// the brokers run with the session timeout that ships, however busy the disk is. Only preflight refuses tmpfs.
+// the brokers run with the session timeout that ships, however busy the disk is. Only preflight needs a disk, to measure it.
 func scratch(t *testing.T, repo string, blocks []block) string {
 	t.Helper()
 	dir := testenv.MemDir(t)

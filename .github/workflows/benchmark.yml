@@ -33,10 +33,10 @@ jobs:
         with:
           go-version: 1.26.x
           check-latest: true
-      - name: Run the preflight checks
+      - name: Describe the machine # Both builds share its faults, so a failed check does not stop the comparison.
         run: |
           make build
-          bin/preflight --baseline '' >preflight.txt || { cat preflight.txt; exit 1; }
+          bin/preflight --baseline '' >preflight.txt || test $? = 1
           cat preflight.txt
       - name: Choose the baseline
         id: base

@@ -87,16 +87,19 @@ jobs:
 
   chart:
     needs: image
-    runs-on: ubuntu-24.04 # it has Helm
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: read
       packages: write
     steps:
       - uses: actions/checkout@v6
+      - run: sudo .ci/install micromamba
+      - run: .ci/install helm
       - env:
           TOKEN: ${{ github.token }}
         run: |
+          PATH=$PWD/bin/helm/bin:$PATH
           version=${GITHUB_REF_NAME#v}
           helm package deploy/helm/streambus --version "$version" --app-version "$version"
           echo "$TOKEN" | helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin

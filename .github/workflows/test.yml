@@ -24,7 +24,7 @@ jobs:
           check-latest: true
       - run: make lint lint-workflows
       - name: Known vulnerabilities
-        run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...
+        run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
   test:
     strategy:

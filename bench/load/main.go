@@ -22,6 +22,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/tempdir"
 )
 
 // quarter is a placeholder for a quarter of the script's duration.
@@ -71,7 +73,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err := checkScripts(f.Args()); err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp("", "streambus-load-")
+	tmp, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-load-")
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/tempdir"
 )
 
 func main() {
@@ -145,7 +147,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 		return fmt.Errorf("back %d MiB of memory (-fill=false skips this): %w", backed>>20, err)
 	}
 	defer release()
-	root, err := os.MkdirTemp("", "streambus-peers-")
+	root, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-peers-")
 	if err != nil {
 		return err
 	}

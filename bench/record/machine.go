@@ -67,7 +67,7 @@ func describe(ctx context.Context, dir string) *configuration {
 	if !bare.Filling() {
 		c.set("page-cache", "not filled (FILL=0)")
 	}
-	c.set("preflight", preflight(checks.Quick(ctx)))
+	c.set("preflight", preflight(append(checks.Quick(ctx), checks.DataDir(dir, 1<<30)...)))
 	return c
 }
 

@@ -5,7 +5,7 @@
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
 //
 // The latest output of each suite is saved in bin/benchmarks, for reports, even if the suite fails part-way. The
-// benchmarks get a temporary directory under $TMPDIR, which is removed afterwards; set TMPDIR to choose the disk to
+// benchmarks get a temporary directory on a disk, which is removed afterwards; set TMPDIR to choose the disk to
 // measure. Use benchstat or tools/benchreport to evaluate the results.
 package main
 
@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/tempdir"
 )
 
 const (
@@ -90,7 +91,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp("", "streambus-bench-")
+	tmp, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-bench-")
 	if err != nil {
 		return err
 	}
@@ -110,7 +111,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
 	}
 	both := io.MultiWriter(shown, &kept)
-	fmt.Fprintf(errs, "Running the %s suite in %s\n", q.name, os.TempDir())
+	fmt.Fprintf(errs, "Running the %s suite in %s\n", q.name, filepath.Dir(tmp))
 	if _, err := io.WriteString(both, c.String()); err != nil {
 		return err
 	}

@@ -87,6 +87,13 @@ func TestCommandOmitsTheCheckoutsPath(t *testing.T) {
 	}
 }
 
+func TestPreflightNamesAMemoryFileSystem(t *testing.T) {
+	c := describe(t.Context(), "/dev/shm")
+	if strings.HasPrefix(c.value("filesystem"), "tmpfs") != strings.Contains(c.value("preflight"), "tmpfs") {
+		t.Errorf("the file system and the preflight checks disagree:\n%s", c)
+	}
+}
+
 func TestConfigurationFormat(t *testing.T) {
 	c := describe(context.Background(), t.TempDir())
 	form := regexp.MustCompile(`^# [a-z][^\sA-Z]*: \S.*$`)

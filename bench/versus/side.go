@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/internal/tempdir"
 )
 
 // suite is the benchmarks of one package.
@@ -138,7 +139,7 @@ func (s *side) run(ctx context.Context, pkg, pattern, benchtime string) ([]byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	tmp, err := os.MkdirTemp("", "streambus-bench-")
+	tmp, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-bench-")
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/internal/tempdir"
 )
 
 // mkfsOptions leave no initialization to the background, where it would use the volume during a measurement.
@@ -42,7 +43,7 @@ func (m *mounted) remove() (err error) {
 }
 
 func (m *mounted) mount(q request) error {
-	top, err := os.MkdirTemp("", "volume-")
+	top, err := os.MkdirTemp(tempdir.OnDisk(), "volume-")
 	if err != nil {
 		return err
 	}

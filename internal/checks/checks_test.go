@@ -129,25 +129,27 @@ func TestFileSystem(t *testing.T) {
 		"1 1 8:1 / / rw,relatime shared:1 - btrfs /dev/sda1 rw",
 		"2 1 8:2 / /data rw,noatime - ext4 /dev/sdb rw,data=ordered",
 		"3 1 8:3 / /fast rw - xfs /dev/sdc rw,nobarrier",
+		"7 1 8:6 / /runner rw - ext4 /dev/sdf rw,nobarrier,data=writeback,journal_async_commit",
 		"6 1 8:5 / /unordered rw - ext4 /dev/sde rw,data=writeback",
 		"4 1 0:9 / /mem rw - tmpfs tmpfs rw",
 		"5 1 8:4 / /slow rw,sync - ext4 /dev/sdd rw,data=journal")
 	for _, c := range []struct {
-		dir             string
-		kind, options   bool
-		kindIs, stopped Severity
-		current         string
+		dir           string
+		kind, options bool
+		kindIs        Severity
+		current       string
 	}{
-		{"/data/streambus", true, true, Warning, Warning, "ext4 on /data"},
-		{"/database", false, true, Warning, Warning, "btrfs on /"}, // /data is not a parent
-		{"/fast", true, false, Warning, Stop, "xfs on /fast"},
-		{"/unordered", true, false, Warning, Warning, "ext4 on /unordered"},
-		{"/mem/x", false, true, Stop, Warning, "tmpfs on /mem"},
-		{"/slow", true, false, Warning, Warning, "ext4 on /slow"},
+		{"/data/streambus", true, true, Warning, "ext4 on /data"},
+		{"/database", false, true, Warning, "btrfs on /"}, // /data is not a parent
+		{"/fast", true, false, Warning, "xfs on /fast"},
+		{"/runner", true, false, Warning, "ext4 on /runner"}, // GitHub's hosted runners
+		{"/unordered", true, false, Warning, "ext4 on /unordered"},
+		{"/mem/x", false, true, Stop, "tmpfs on /mem"},
+		{"/slow", true, false, Warning, "ext4 on /slow"},
 	} {
 		r := s.fileSystem(c.dir)
 		expect(t, r[0], c.kind, c.kindIs, c.current)
-		expect(t, r[1], c.options, c.stopped, "")
+		expect(t, r[1], c.options, Warning, "")
 	}
 }
 

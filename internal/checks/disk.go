@@ -167,8 +167,9 @@ func (s system) fileSystem(dir string) []Result {
 		for k, v := range o {
 			switch {
 			case k == "nobarrier" || k == "barrier" && v == "0":
-				options.Passed, options.Severity = false, Stop
-				options.Do = "mount without nobarrier: flushes do not reach the disk, which invalidates the results"
+				options.Passed = false
+				options.Do = "mount without nobarrier: flushes do not reach the disk, so a power failure can lose acknowledged " +
+					"records, and results are comparable only on this disk"
 			case k == "sync" || k == "dirsync":
 				options.Passed, options.Do = false, "mount without "+k+": it makes every write synchronous"
 			case k == "data" && v == "journal":

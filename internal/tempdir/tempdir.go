@@ -1,4 +1,4 @@
-// Package tempdir creates temporary directories for brokers' data, and removes those of killed processes.
+// Package tempdir creates temporary directories for brokers' data, finds a disk for them, and removes those of killed processes.
 //
 // The creator of a directory holds a lock on a file in it, which the kernel releases when the process exits. A broker may
 // outlive the creator, so its own lock protects the directory too.

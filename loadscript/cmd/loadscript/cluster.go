@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -173,7 +174,7 @@ const brokerReserve = 128 << 20
 // checkDataDir checks the disk of a cluster that the run is about to start against the plan. It only warns, because
 // compression may make the data fit, and a run in memory still verifies the records.
 func checkDataDir(p *plan.Plan, o cluster.Options, note func(string)) []checks.Result {
-	dir := os.TempDir()
+	dir := tempdir.OnDisk()
 	if _, err := os.Stat(dir); err != nil {
 		return nil // starting the cluster reports it
 	}

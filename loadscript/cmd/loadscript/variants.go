@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -257,7 +258,7 @@ func identify(ctx context.Context, p *plan.Plan, opts runOptions) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	identity = append(identity, own.Kind, own.Nodes, os.TempDir())
+	identity = append(identity, own.Kind, own.Nodes, tempdir.OnDisk())
 	if own.Kind == cluster.Kafka {
 		jars, _ := filepath.Glob(filepath.Join(own.KafkaHome, "*.jar")) // with a malformed path, the run does not start
 		libs, _ := filepath.Glob(filepath.Join(own.KafkaHome, "libs", "*.jar"))

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ type Options struct {
 	Log       string        // log file of node 1; others get a suffix: "broker-2.log"
 	Ready     time.Duration // startup timeout; default 30 s, for Kafka 2 minutes
 	Stop      time.Duration // time between SIGTERM and SIGKILL; default 10 s, for Kafka 1 minute
-	Dir       string        // parent of the data directory; empty = the system's temporary directory
+	Dir       string        // parent of the data directory; empty = tempdir.OnDisk
 
 	Failpoints bool // StreamBus: enable Disk and Clock faults, at a small constant overhead
 }
@@ -111,7 +112,7 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	if opts.Kind == Kafka {
 		prepare = kafkaNodes
 	}
-	dir, err := tempdir.Create(opts.Dir, "loadscript-broker-")
+	dir, err := tempdir.Create(cmp.Or(opts.Dir, tempdir.OnDisk()), "loadscript-broker-")
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
