@@ -28,9 +28,10 @@ benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
 benchmark-storage: export FILL ?= 0
 benchmark-storage: ## the storage engine beside bare programs, under 3 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
-	@echo '== storage: appends and reads against I/O baselines and the raw device'
-	@$(KEPT) -name storage -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
-		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine -args -storage.round=$(BENCHTIME) -storage.gib=$(or $(STREAMBUS_BENCH_GIB),1)
+	@echo '== storage: appends and reads beside bare programs on the same disk'
+	@$(KEPT) -name storage -list -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
+		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine ./broker/internal/server/listen \
+		-args -storage.round=$(BENCHTIME) -storage.gib=$(or $(STREAMBUS_BENCH_GIB),1)
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms

@@ -35,7 +35,8 @@ grep -F '"name": "spike"' loadscript-results/*/results.json || { cat spike.log; 
 const headlineMake = `
 export BENCH='Storage_Read/hot/batch=1KiB' BENCHTIME=5ms COUNT=1 FILL=0 RESULTS=$PWD/latest
 (cd "$REPO" && make benchmark-storage) | tee storage.log
-grep -A2 'beside a bare pread' storage.log | grep '1 KiB batches'
+grep -F '[1/1] Read hot' storage.log
+grep 'read of the newest record' storage.log
 `
 
 // TestHeadlineCommands types the four main commands in a clone, and the programs as a package installs them: as links

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -21,11 +20,7 @@ import (
 	"github.com/streambus/streambus/internal/benchrun"
 )
 
-var dataGiB = flag.Float64("storage.gib", 0.25, "GiB of data to read and to recover in BenchmarkStorage_*")
-
-func init() {
-	flag.DurationVar(&benchrun.Round, "storage.round", 0, "run BenchmarkStorage_* as a suite: an iteration is a round this long, beside baselines")
-}
+var dataGiB = benchrun.StorageFlags()
 
 func dataBytes() int64 { return int64(*dataGiB * (1 << 30)) }
 
@@ -156,6 +151,8 @@ type load struct {
 	inFlight int      // of each writer
 	records  int      // in a batch
 	bytes    int      // of a batch
+
+	finish func() error // if set, a run calls and measures it after the last acknowledgement
 }
 
 // slotsPerFlight is how many slots a writer has for each batch in flight. With too few, the benchmark would also
@@ -172,7 +169,13 @@ func newLoad(parts []*partition, writers, inFlight, records, valueBytes int) *lo
 
 // run sends in a closed loop. A record's latency is that of its batch.
 func (l *load) run(q *benchrun.Quota) (bare.Run, error) {
-	return bare.Round(0, len(l.slots), func(i int, t *bare.Tally, _ *atomic.Bool) error { return l.write(i, t, q) })
+	var done atomic.Int64
+	return bare.Round(0, len(l.slots), func(i int, t *bare.Tally, _ *atomic.Bool) error {
+		if err := l.write(i, t, q); err != nil || done.Add(1) < int64(len(l.slots)) || l.finish == nil {
+			return err
+		}
+		return l.finish()
+	})
 }
 
 // fill sends the given number of bytes, spread evenly over the writers.
@@ -237,9 +240,7 @@ func openLogs(tb testing.TB, e *engine.Engine, prefix string, n int, o engine.Lo
 		p := &partition{}
 		o.Observer = p
 		l, err := e.OpenLog(fmt.Sprintf("%s-%d", prefix, i), o)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		benchrun.Check(tb, err)
 		p.log, p.end = l, l.FlushedEnd()
 		out[i] = p
 	}
@@ -263,9 +264,7 @@ func dropCaches(tb testing.TB, names []string) {
 	tb.Helper()
 	for _, name := range names {
 		cached, err := bare.Drop(name)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		benchrun.Check(tb, err)
 		if cached > 64 {
 			stillCached.Do(func() { tb.Logf("reads are not cold: %d pages of %s stay cached; set TMPDIR to a disk", cached, name) })
 		}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -271,6 +273,19 @@ func TestRecordsAreNotCopied(t *testing.T) {
 			t.Errorf("batch %d of %d bytes: written from %d places, %d of them its own memory; to the commit log %d times, to a segment %d times",
 				i, len(s.b), len(places), own, commits, segments)
 		}
+	}
+}
+
+func TestASustainedRunEndsWithSyncedSegments(t *testing.T) {
+	w, e, parts := idleEngine(t, 1)
+	w.forget()
+	l := newLoad(parts, 2, 1, 1, 1024)
+	l.finish = func() error { return engine.Checkpoint(e) }
+	_, err := l.run(benchrun.Bytes(64 << 10))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil || !slices.ContainsFunc(w.syncs, func(name string) bool { return strings.HasSuffix(name, ".log") }) {
+		t.Errorf("the run synced only %v (%v)", slices.Compact(w.syncs), err)
 	}
 }
 

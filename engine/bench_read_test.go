@@ -3,8 +3,10 @@
 package engine_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -15,6 +17,7 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -36,10 +39,18 @@ func readSpan(l *engine.Log, from, end batch.Offset, most int, buf []byte) (next
 	return span.Next(), out, err
 }
 
+// unlessShort returns all cases, or with -short the first.
+func unlessShort[T any](cases []T) []T {
+	if testing.Short() {
+		return cases[:1]
+	}
+	return cases
+}
+
 // BenchmarkStorage_Read reads the last batch of a log, as a consumer at the tail does. Latency is per batch. The baseline
 // is one pread of as many cached bytes.
 func BenchmarkStorage_Read(b *testing.B) {
-	for _, records := range []int{1, 16, 64} {
+	for _, records := range unlessShort([]int{1, 16, 64}) {
 		benchrun.Run(b, fmt.Sprintf("hot/batch=%dKiB", records), func(s *benchrun.Scope) benchrun.Case {
 			parts := openLogs(s, openSmall(s, countedOptions(s, "")), "bench", 1, engine.LogOptions{})
 			l, cached := newLoad(parts, 1, 1, records, 1024), filepath.Join(s.TempDir(), "cached")
@@ -79,21 +90,20 @@ func readTail(l *engine.Log, records int64) benchrun.Load {
 
 // coldLogs are logs with dataBytes in total, in an engine that has cached none of it.
 type coldLogs struct {
-	parts     []*partition
-	files     []string
-	bufs      [][]byte // by reader
-	heapBytes int64    // what opening the logs has added to the heap
+	parts []*partition
+	files []string
+	bufs  [][]byte // by reader
+	heap  float64  // MiB that opening the logs has added to the heap, per GiB
 }
 
-func newColdLogs(tb testing.TB, io string, logs, batchKiB, readers int) *coldLogs {
-	o := countedOptions(tb, io)
+func newColdLogs(tb testing.TB, o engine.Options, lo engine.LogOptions, logs, batchKiB, readers int) *coldLogs {
 	e := openSmall(tb, o)
-	newLoad(openLogs(tb, e, "bench", logs, engine.LogOptions{}), 64, 8, batchKiB, 1024).fill(tb, dataBytes())
+	newLoad(openLogs(tb, e, "bench", logs, lo), 64, 8, batchKiB, 1024).fill(tb, dataBytes())
 	benchrun.Check(tb, e.Close())
 	e = openSmall(tb, o)
 	before := testenv.LiveHeap()
-	c := &coldLogs{parts: openLogs(tb, e, "bench", logs, engine.LogOptions{})}
-	c.heapBytes, c.files = testenv.LiveHeap()-before, segmentFiles(tb, o.Dir)
+	c := &coldLogs{parts: openLogs(tb, e, "bench", logs, lo)}
+	c.heap, c.files = 1024*float64(testenv.LiveHeap()-before)/float64(dataBytes()), segmentFiles(tb, o.Dir)
 	for range readers {
 		c.bufs = append(c.bufs, bare.Payload(readBlock))
 	}
@@ -114,9 +124,9 @@ func (c *coldLogs) read(reader int, t *bare.Tally, from batch.Offset, most int) 
 // number of busy threads.
 func BenchmarkStorage_Sequential(b *testing.B) {
 	const readers = 64
-	for _, io := range backEnds() {
+	for _, io := range unlessShort(backEnds()) {
 		benchrun.Run(b, fmt.Sprintf("cold/readers=%d/io=%s", readers, io), func(s *benchrun.Scope) benchrun.Case {
-			c := newColdLogs(s, io, readers, 16, readers)
+			c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, readers, 16, readers)
 			each, at := c.parts[0].log.FlushedEnd(), make([]batch.Offset, readers)
 			readTo := func(end batch.Offset) (bare.Run, error) {
 				return bare.Round(0, readers, func(i int, t *bare.Tally, _ *atomic.Bool) (err error) {
@@ -155,23 +165,27 @@ func BenchmarkStorage_Sequential(b *testing.B) {
 	}
 }
 
+// lookUp returns a load in which each reader reads at most so many random records of the first log.
+func (c *coldLogs) lookUp(reads int) benchrun.Load {
+	return func(q *benchrun.Quota) (bare.Run, error) {
+		return bare.Round(0, len(c.bufs), func(i int, t *bare.Tally, _ *atomic.Bool) (err error) {
+			for ; t.Ops < int64(reads) && err == nil && q.Take(1, 0); t.Ops++ {
+				_, err = c.read(i, t, rand.N(c.parts[0].log.FlushedEnd()), 1)
+			}
+			return err
+		})
+	}
+}
+
 // BenchmarkStorage_Random looks up records at random offsets of one large log, with cold caches. The batches are 4 KiB, the
 // smallest size that gets an index entry each. The baseline reads 4 KiB; the engine verifies a batch on two pages, and
 // copies it. index-MiB/GiB is what opening the log adds to the heap.
 func BenchmarkStorage_Random(b *testing.B) {
 	const readers = 8
 	reads := max(int(dataBytes()>>22), 1) // by each reader, before the caches are dropped: pages are rarely read twice
-	for _, io := range backEnds() {
+	for _, io := range unlessShort(backEnds()) {
 		benchrun.Run(b, fmt.Sprintf("cold/batch=4KiB/readers=%d/io=%s", readers, io), func(s *benchrun.Scope) benchrun.Case {
-			c := newColdLogs(s, io, 1, 4, readers)
-			lookUp := func(q *benchrun.Quota) (bare.Run, error) {
-				return bare.Round(0, readers, func(i int, t *bare.Tally, _ *atomic.Bool) (err error) {
-					for ; t.Ops < int64(reads) && err == nil && q.Take(1, 0); t.Ops++ {
-						_, err = c.read(i, t, rand.N(c.parts[0].log.FlushedEnd()), 1)
-					}
-					return err
-				})
-			}
+			c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, 1, 4, readers)
 			preads := benchrun.Baseline{
 				Name: "bare",
 				Load: func(*benchrun.Quota) (bare.Run, error) {
@@ -179,10 +193,38 @@ func BenchmarkStorage_Random(b *testing.B) {
 				},
 				Columns: []benchrun.Column{{Of: "records/s", Own: "bare-reads/s", Ratio: "x-bare-reads"}},
 			}
-			return withCounts(benchrun.Case{Load: lookUp, Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
-				Figures: func(out bare.Samples, _ *bare.Run) {
-					out.Add("index-MiB/GiB", 1024*float64(c.heapBytes)/float64(dataBytes()))
-				}})
+			return withCounts(benchrun.Case{Load: c.lookUp(reads), Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
+				Figures: func(out bare.Samples, _ *bare.Run) { out.Add("index-MiB/GiB", c.heap) }})
 		})
 	}
+}
+
+// unmapped is a disk that cannot map files, so the engine reads its indexes into the heap.
+type unmapped struct{ disk.OS }
+
+func (unmapped) Map(string) (*disk.Mapping, error) { return nil, errors.ErrUnsupported }
+
+// BenchmarkStorage_Index looks up cached records in sealed segments. The baseline is the same engine without mapped indexes.
+func BenchmarkStorage_Index(b *testing.B) {
+	benchrun.Run(b, "cached/batch=4KiB", func(s *benchrun.Scope) benchrun.Case {
+		open := func(fs disk.FS) *coldLogs {
+			c := newColdLogs(s, engine.Options{Dir: s.TempDir(), FS: fs}, engine.LogOptions{SegmentBytes: dataBytes() / 16}, 1, 4, 1)
+			_, err := bare.Sequential(c.files, readBlock)
+			benchrun.Check(s, err)
+			return c
+		}
+		mapped := open(disk.OS{})
+		if !benchrun.InSuite() {
+			return benchrun.Case{Load: mapped.lookUp(math.MaxInt)}
+		}
+		copied := open(unmapped{})
+		return benchrun.Case{Load: mapped.lookUp(math.MaxInt),
+			Baselines: []benchrun.Baseline{{Name: "unmapped", Load: copied.lookUp(math.MaxInt),
+				Columns: []benchrun.Column{{Of: "records/s", Own: "unmapped-reads/s", Ratio: "x-unmapped"}}}},
+			Figures: func(out bare.Samples, _ *bare.Run) {
+				out.Add("index-MiB/GiB", mapped.heap)
+				out.Add("unmapped-index-MiB/GiB", copied.heap)
+				out.Add("x-unmapped-index", mapped.heap/copied.heap)
+			}}
+	})
 }

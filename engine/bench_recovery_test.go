@@ -17,21 +17,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// plug is a disk that can be unplugged. Every later operation fails and changes nothing, so the directory stays as a
-// killed process would leave it, in the page cache and on disk.
-type plug struct{ pulled atomic.Bool }
-
 // refillBytes is about what is written between two checkpoints. More would only grow the data from round to round.
 const refillBytes = commitFileBytes
-
-var errPulled = errors.New("the disk was pulled")
-
-func (p *plug) rule(disk.Op, string) error {
-	if p.pulled.Load() {
-		return errPulled
-	}
-	return nil
-}
 
 // BenchmarkStorage_Recovery measures Open and OpenLog of 1,000 logs after an unclean stop and after a clean one, with
 // warm page cache as after kill -9. An op is the unclean one. -short leaves it out.
@@ -42,6 +29,9 @@ func BenchmarkStorage_Recovery(b *testing.B) {
 	}
 	const logs = 1000
 	b.Run(fmt.Sprintf("partitions=%d", logs), func(b *testing.B) {
+		if benchrun.Listing() {
+			return
+		}
 		dir := b.TempDir()
 		total := dataBytes()
 		writeAndPull(b, dir, logs, total)
@@ -73,19 +63,19 @@ func BenchmarkStorage_Recovery(b *testing.B) {
 
 // writeAndPull appends the given bytes in 16 KiB batches over all logs, and stops like kill -9.
 func writeAndPull(b *testing.B, dir string, logs int, bytes int64) int64 {
-	b.Helper()
-	var p plug
-	e, err := engine.Open(context.Background(), engine.Options{Dir: dir, FS: disk.Inject(disk.OS{}, p.rule)})
-	if err != nil {
-		b.Fatal(err)
-	}
+	var pulled atomic.Bool
+	e, err := engine.Open(context.Background(), engine.Options{Dir: dir, FS: disk.Inject(disk.OS{}, func(disk.Op, string) error {
+		if pulled.Load() {
+			return errors.New("the disk was pulled")
+		}
+		return nil
+	})})
+	benchrun.Check(b, err)
 	l := newLoad(openLogs(b, e, "bench", logs, engine.LogOptions{}), logs, 1, 16, 1024)
 	r, err := l.run(benchrun.Bytes(bytes))
-	p.pulled.Store(true)
+	pulled.Store(true)
 	_ = e.Close() // always fails; the next Open confirms the unclean stop
-	if err != nil {
-		b.Fatal(err)
-	}
+	benchrun.Check(b, err)
 	return r.Bytes
 }
 
@@ -94,17 +84,13 @@ func openAll(b *testing.B, dir string, logs int, clean bool) (took time.Duration
 	b.Helper()
 	begin := time.Now()
 	e, err := engine.Open(context.Background(), engine.Options{Dir: dir})
-	if err != nil {
-		b.Fatal(err)
-	}
+	benchrun.Check(b, err)
 	openLogs(b, e, "bench", logs, engine.LogOptions{})
 	took = time.Since(begin)
 	found = e.Summary()
 	if found.Clean != clean || found.Logs != logs || clean && found.Frames > 0 {
 		b.Fatalf("clean stop: %v, but Open reports %+v", clean, found)
 	}
-	if err := e.Close(); err != nil {
-		b.Fatal(err)
-	}
+	benchrun.Check(b, e.Close())
 	return took, found
 }

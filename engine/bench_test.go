@@ -3,11 +3,13 @@
 package engine_test
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,43 +28,54 @@ type writeCase struct {
 	records, bytes                int    // in a batch, and in a record
 	writers, inFlight, partitions int
 	durability                    engine.Durability
-	io                            string // the I/O backend; "" is the default
-	main                          bool   // also runs with -short
+	variant                       string // "", sustained, or an I/O backend such as io=sync
 }
+
+// sustained is the variant that ends each round with a checkpoint. The others measure a burst: they end at the last
+// acknowledgement, when the engine may have yet to write the batches to their segments.
+const sustained = "sustained"
 
 func (c writeCase) name() string {
 	name := fmt.Sprintf("durability=%v/%s/writers=%dx%d/partitions=%d", c.durability, c.size, c.writers, c.inFlight, c.partitions)
-	if c.io != "" {
-		name += "/io=" + c.io
-	}
-	return name
+	return path.Join(name, c.variant)
+}
+
+func (c writeCase) with(variant string) writeCase {
+	c.variant = variant
+	return c
 }
 
 // BenchmarkStorage_Write measures appends from the call to the acknowledgement. MB count whole batches, which the
-// baselines write too.
+// baselines write too. -short keeps the cases of the summary's first screen.
 func BenchmarkStorage_Write(b *testing.B) {
-	cases := []writeCase{
-		{"record=1KiB", 1, 1 << 10, 64, 1, 1, engine.Fsync, "", false},
-		{"record=1KiB", 1, 1 << 10, 64, 1, 64, engine.Fsync, "", false},
-		{"record=1KiB", 1, 1 << 10, 1000, 1, 1000, engine.Fsync, "", false},
-		{"record=100B", 1, 100, 64, 5, 64, engine.Fsync, "", false},
-		{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.Fsync, "", true},
-		{"record=10KiB", 1, 10 << 10, 64, 5, 64, engine.Fsync, "", true},
-		{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.Fsync, "", true},
-		{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.Interval, "", false},
-		{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.PageCache, "", false},
-		{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.PageCache, "", false},
+	small := writeCase{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.Fsync, ""}
+	java := writeCase{"batch=16KiB", 16, 1 << 10, 200, 13, 200, engine.Fsync, ""} // what 64 Java producers have in flight
+	large := writeCase{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.Fsync, ""}
+	var cases []writeCase
+	for _, c := range []writeCase{small, {"record=10KiB", 1, 10 << 10, 64, 5, 64, engine.Fsync, ""}, java, large} {
+		cases = append(cases, c, c.with(sustained))
 	}
 	for _, io := range backEnds() {
-		cases = append(cases, writeCase{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.Fsync, io, true},
-			writeCase{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.Fsync, io, false},
-			writeCase{"batch=16KiB", 16, 1 << 10, 200, 13, 200, engine.Fsync, io, true}) // what 64 Java producers have in flight
+		for _, c := range unlessShort([]writeCase{java, small, large}) {
+			if io == "uring" || !testing.Short() {
+				cases = append(cases, c.with("io="+io))
+			}
+		}
+	}
+	if !testing.Short() {
+		cases = append(cases, []writeCase{
+			{"record=1KiB", 1, 1 << 10, 64, 1, 1, engine.Fsync, ""},
+			{"record=1KiB", 1, 1 << 10, 64, 1, 64, engine.Fsync, ""},
+			{"record=1KiB", 1, 1 << 10, 1000, 1, 1000, engine.Fsync, ""},
+			{"record=100B", 1, 100, 64, 5, 64, engine.Fsync, ""},
+			{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.Interval, ""},
+			{"record=1KiB", 1, 1 << 10, 64, 5, 64, engine.PageCache, ""},
+			{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.PageCache, ""},
+		}...)
 	}
 	w := &writeEngines{owner: b, open: map[string]*engine.Engine{}}
 	for _, c := range cases {
-		if c.main || !testing.Short() {
-			benchrun.Run(b, c.name(), func(s *benchrun.Scope) benchrun.Case { return w.closedLoop(s, c) })
-		}
+		benchrun.Run(b, c.name(), func(s *benchrun.Scope) benchrun.Case { return w.closedLoop(s, c) })
 	}
 	benchrun.Run(b, "durability=fsync/record=1KiB/rate=half", w.halfRate)
 }
@@ -74,8 +87,11 @@ type writeEngines struct {
 	loads int // so far, for unique log names
 }
 
-func (w *writeEngines) engine(s *benchrun.Scope, io string) *engine.Engine {
-	io = cmp.Or(io, backEnds()[0])
+func (w *writeEngines) engine(s *benchrun.Scope, variant string) *engine.Engine {
+	io, named := strings.CutPrefix(variant, "io=")
+	if !named {
+		io = backEnds()[0]
+	}
 	if w.open[io] != nil {
 		return w.open[io]
 	}
@@ -99,14 +115,18 @@ func (w *writeEngines) engine(s *benchrun.Scope, io string) *engine.Engine {
 // load returns a case's writers on new logs, which are dropped with the scope.
 func (w *writeEngines) load(s *benchrun.Scope, c writeCase) *load {
 	w.loads++
-	e := w.engine(s, c.io)
+	e := w.engine(s, c.variant)
 	parts := openLogs(s, e, fmt.Sprint("load", w.loads), c.partitions, engine.LogOptions{Durability: c.durability})
 	s.Cleanup(func() {
 		for _, p := range parts {
 			benchrun.Check(s, e.Drop(p.log.Name()))
 		}
 	})
-	return newLoad(parts, c.writers, c.inFlight, c.records, c.bytes)
+	l := newLoad(parts, c.writers, c.inFlight, c.records, c.bytes)
+	if c.variant == sustained {
+		l.finish = func() error { return engine.Checkpoint(e) }
+	}
+	return l
 }
 
 func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case {
@@ -121,7 +141,7 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 	f, dir, d := newZeroFile(s), s.TempDir(), benchrun.Round
 	_, err := bare.FillCache(dir, bare.LeaveFree)
 	benchrun.Check(s, err)
-	out.Before = flusher(s)
+	out.Before = w.flush
 	byRecords := func(name string, load benchrun.Load) {
 		rate := benchrun.Column{Of: "records/s", Own: name + "-records/s", Ratio: "x-" + name}
 		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: load, Columns: []benchrun.Column{rate}})
@@ -137,37 +157,38 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 		other.fill(s, 64<<20) // reserves its first segments
 		byRecords(name, other.run)
 	}
+	if c.variant == sustained {
+		beside("bare-partitioned", func() (bare.Run, error) {
+			return bare.Partitioned(f, dir, c.partitions, c.writers, c.inFlight, l.bytes, d)
+		})
+		return out
+	}
 	beside("device", func() (bare.Run, error) { return bare.Device(f, d) })
-	if c.durability != engine.Fsync || (c.records > 1 && c.io == "") {
+	if c.durability != engine.Fsync || (c.records > 1 && c.variant == "") {
 		beside("bare-append", func() (bare.Run, error) { return bare.Append(dir, c.partitions, l.bytes, d) })
 	}
 	if c.durability != engine.Fsync {
 		return out
 	}
 	beside("bare-group", func() (bare.Run, error) { return bare.GroupCommit(f, c.writers, c.inFlight, l.bytes, d) })
-	if c.io == "" {
-		beside("bare-partitioned", func() (bare.Run, error) {
-			return bare.Partitioned(f, dir, c.partitions, c.writers, c.inFlight, l.bytes, d)
-		})
-	}
 	switch {
-	case c.io == "uring":
-		variant("system-calls", func(v *writeCase) { v.io = "sync" })
+	case c.variant == "io=uring":
+		variant("system-calls", func(v *writeCase) { v.variant = "io=sync" })
 	case c.partitions >= 1000:
 		variant("10-partitions", func(v *writeCase) { v.partitions = 10 })
 	case c.inFlight == 1:
 		byRecords("per-record-fsync", func(*benchrun.Quota) (bare.Run, error) { return bare.PerRecord(f, c.writers, l.bytes, d) })
-	case c.io == "" && c.bytes == 1<<10:
+	case c.variant == "" && c.bytes == 1<<10:
 		variant("page-cache", func(v *writeCase) { v.durability = engine.PageCache })
 	}
 	return out
 }
 
-// halfRate offers half the closed-loop rate of 64 writers on a fixed schedule, and measures latency from the scheduled
+// halfRate offers half the sustained rate of 64 writers on a fixed schedule, and measures latency from the scheduled
 // time. A suite compares that with a plain fdatasync.
 func (w *writeEngines) halfRate(s *benchrun.Scope) benchrun.Case {
 	bare.EmptyCache() // at this rate, page faults keep up
-	l := w.load(s, writeCase{records: 1, bytes: 1 << 10, writers: 64, inFlight: 1, partitions: 64})
+	l := w.load(s, writeCase{records: 1, bytes: 1 << 10, writers: 64, inFlight: 1, partitions: 64, variant: sustained})
 	l.fill(s, 1<<20) // reserves the first segments
 	most, err := l.run(benchrun.For(300 * time.Millisecond))
 	benchrun.Check(s, err)
@@ -177,7 +198,7 @@ func (w *writeEngines) halfRate(s *benchrun.Scope) benchrun.Case {
 	}
 	f := newZeroFile(s)
 	syncs := func(*benchrun.Quota) (bare.Run, error) { return bare.SyncLatency(f, benchrun.Round) }
-	return withCounts(benchrun.Case{Load: p.run, Before: flusher(s), Baselines: []benchrun.Baseline{{Name: "fdatasync", Load: syncs}},
+	return withCounts(benchrun.Case{Load: p.run, Before: w.flush, Baselines: []benchrun.Baseline{{Name: "fdatasync", Load: syncs}},
 		Figures: func(out bare.Samples, _ *bare.Run) {
 			out.Add("offered-records/s", p.rate)
 			out.Quantiles("late-", &p.late)
@@ -191,7 +212,13 @@ func newZeroFile(tb testing.TB) *bare.File {
 	return f
 }
 
-// flusher returns a function that flushes the page cache, so that one side does not pay for the previous one.
-func flusher(tb testing.TB) func() {
-	return func() { benchrun.Check(tb, bare.Flush(os.TempDir())) }
+// flush completes the writes of all engines and of the page cache, so that one side does not pay for the previous one.
+func (w *writeEngines) flush() {
+	var err error
+	for _, e := range w.open {
+		err = errors.Join(err, engine.Checkpoint(e))
+	}
+	if err = errors.Join(err, bare.Flush(os.TempDir())); err != nil {
+		w.owner.Error(err) // Fatal is not allowed on a sub-benchmark's goroutine.
+	}
 }

@@ -63,9 +63,18 @@ func writeTwice(f *File, dir string, partitions int, l load, d time.Duration) (R
 		}
 		return journal.commit(group)
 	})
+
+	// The run ends when the partitions' files are durable too.
+	cpu, begin := processCPU(), time.Now()
 	close(full)
 	behind.Wait()
-	return r, errors.Join(err, failed, logs.remove())
+	errs := make([]error, partitions)
+	for i, log := range logs {
+		behind.Go(func() { errs[i] = errors.Join(log.writeBehind(log.pending), log.sync()) })
+	}
+	behind.Wait()
+	r.Elapsed, r.CPU = r.Elapsed+time.Since(begin), r.CPU+processCPU()-cpu
+	return r, errors.Join(err, failed, errors.Join(errs...), logs.remove())
 }
 
 // The size of a partition's write, and the memory for all that wait for theirs.

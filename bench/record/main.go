@@ -55,6 +55,7 @@ type request struct {
 	dir        string // where to record results; empty to not record
 	last       string // where to save the latest output of each suite
 	brief      bool   // print progress instead of figures
+	list       bool   // the benchmarks can list themselves
 	program    bool   // command is not go test
 	summary    string // command that tabulates the saved output; may be empty
 	command    []string
@@ -70,6 +71,7 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
 	f.BoolVar(&q.brief, "brief", false, "print progress instead of the results, unless standard output alone is redirected")
 	f.StringVar(&q.summary, "summary", "", "command to run at the end, with the saved output as its last argument")
+	f.BoolVar(&q.list, "list", false, "count the benchmarks first, in a run with BENCH_LIST=1")
 	f.BoolVar(&q.program, "exec", false, "the arguments are a program to run, not arguments of go test")
 	if err := f.Parse(args); err != nil {
 		return q, err
@@ -107,7 +109,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	shown := out
 	if q.brief && !feedsProgram(out, errs) {
 		width := cmp.Or(columns.Of(out), 120)
-		shown = &progress{out: out, width: width, counts: !q.program, expected: q.expectedCases(c.String())}
+		shown = &progress{out: out, counts: !q.program, expected: q.expectedCases(ctx, c.String())}
 		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
 	}
 	both := io.MultiWriter(shown, &kept)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -9,15 +10,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/streambus/streambus/internal/columns"
 )
 
 // progress turns a suite's output into a line for each finished benchmark. It drops the figures and the facts of the run,
 // which are in the saved file, and passes on everything else, such as failures.
 type progress struct {
 	out      io.Writer
-	width    int
 	counts   bool // false for a program that reports its own progress
 	expected int  // number of benchmarks; 0 if unknown
 	done     []string
@@ -30,6 +28,8 @@ var (
 	// routineLine matches the other lines of the benchmark format, and go test's report of success.
 	routineLine = regexp.MustCompile(`^(# [a-z][^\sA-Z]*: |(goos|goarch|pkg|cpu): |Unit |ok\s|PASS$|$)`)
 	selection   = regexp.MustCompile(`(?m)^# command: .* -bench (\S+)`)
+	// shorten makes a benchmark's name fit a line.
+	shorten = strings.NewReplacer("Storage_", "", "durability=", "", "/", " ")
 )
 
 // Write implements io.Writer.
@@ -60,12 +60,17 @@ func (p *progress) format(line string) string {
 	if len(p.done) <= p.expected {
 		count = fmt.Sprintf("[%d/%d] ", len(p.done), p.expected)
 	}
-	return columns.Wrap(count, strings.ReplaceAll(m[1], "/", " "), p.width)
+	return count + shorten.Replace(m[1]) + "\n"
 }
 
-// expectedCases returns the number of benchmarks in the latest complete run of the suite with the -bench pattern of
-// header, or 0 if there is none. go test cannot list sub-benchmarks without running them.
-func (q *request) expectedCases(header string) int {
+// expectedCases returns the number of benchmarks, or 0 if it is unknown. go test cannot list sub-benchmarks without running
+// them. So unless they can list themselves, it is that of the latest complete run with the -bench pattern of header.
+func (q *request) expectedCases(ctx context.Context, header string) int {
+	if q.list {
+		var names bytes.Buffer
+		_ = execute(ctx, append([]string{"env", "BENCH_LIST=1"}, q.command...), "", &names, io.Discard) // The real run reports errors.
+		return len(resultLine.FindAll(names.Bytes(), -1))
+	}
 	want := selection.FindStringSubmatch(header)
 	recorded, _ := filepath.Glob(filepath.Join(recordedDir, "*-"+q.name+"-*.txt")) // a bad pattern matches nothing
 	for _, file := range slices.Backward(append(recorded, q.lastFile())) {

@@ -72,7 +72,7 @@ func TestResultsAreNeverOverwritten(t *testing.T) {
 
 func TestProgressCountsBenchmarksAndShowsFailures(t *testing.T) {
 	var out bytes.Buffer
-	w := &progress{out: &out, width: 80, counts: true, expected: 1}
+	w := &progress{out: &out, counts: true, expected: 1}
 	for _, part := range []string{"# go: 1\npkg: x\nBench", "markA/b=1-2\t", "5\t7 ns/op\nBenchmarkA/b=1-2 5 8 ns/op\n",
 		"BenchmarkB 1 2 ns/op\n--- FAIL: BenchmarkC\nok  \tx\t1s\n"} {
 		if _, err := w.Write([]byte(part)); err != nil {
@@ -91,9 +91,13 @@ func TestExpectedCasesNeedACompleteRunOfTheSameSelection(t *testing.T) {
 		if err := os.WriteFile(q.lastFile(), []byte(before+lines), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if got := q.expectedCases(header); got != want {
+		if got := q.expectedCases(t.Context(), header); got != want {
 			t.Errorf("after %q: got %d, want %d", before, got, want)
 		}
+	}
+	q.list, q.command = true, []string{"sh", "-c", "test $BENCH_LIST && echo BenchmarkA/1-2 1"}
+	if got := q.expectedCases(t.Context(), header); got != 1 {
+		t.Errorf("a suite lists one benchmark, but %d are expected", got)
 	}
 }
 

@@ -2,7 +2,9 @@ package benchrun
 
 import (
 	"cmp"
+	"flag"
 	"maps"
+	"os"
 	"testing"
 	"time"
 
@@ -14,6 +16,15 @@ var Round time.Duration
 
 // InSuite reports whether cases are measured in rounds, beside their baselines.
 func InSuite() bool { return Round > 0 }
+
+// StorageFlags defines the flags that the storage suite gives to each of its packages.
+func StorageFlags() (dataGiB *float64) {
+	flag.DurationVar(&Round, "storage.round", 0, "run BenchmarkStorage_* as a suite: an iteration is a round this long, beside baselines")
+	return flag.Float64("storage.gib", 0.25, "GiB of data to read and to recover in BenchmarkStorage_*")
+}
+
+// Listing reports whether bench/record is only counting the benchmarks. Each must then return at once.
+func Listing() bool { return os.Getenv("BENCH_LIST") != "" }
 
 const (
 	defaultSpace = 2 << 30
@@ -71,9 +82,11 @@ func Run(b *testing.B, name string, setUp func(*Scope) Case) {
 	r := &runner{setUp: setUp}
 	b.Run(name, func(b *testing.B) {
 		r.scope.B = b
-		if InSuite() {
+		switch {
+		case Listing():
+		case InSuite():
 			r.rounds(b).Report(b.ReportMetric)
-		} else {
+		default:
 			r.records(int64(b.N)).Report(b.ReportMetric)
 		}
 	})

@@ -32,7 +32,8 @@ func latencyBeside(prefix string) []labelled {
 }
 
 var layouts = []layout{
-	{"Storage_Write", "Flushed appends, beside a bare group commit", throughputBeside("bare-group")},
+	{"Storage_Write", "Bursts of flushed appends, beside a bare log", throughputBeside("bare-group")},
+	{"Storage_Write", "Sustained flushed appends, beside a bare log with partition files", throughputBeside("bare-partitioned")},
 	{"Storage_Write", "Appends without a flush, beside bare appends", throughputBeside("bare-append")},
 	{"Storage_Write", "Append latency at half load, beside a bare fdatasync", latencyBeside("fdatasync")},
 	{"Storage_Read", "Reads at the tail, beside a bare pread",
@@ -40,6 +41,9 @@ var layouts = []layout{
 	{"Storage_Sequential", "Sequential reads, beside bare reads", []labelled{mbps, {"bare-MB/s", "baseline"}, {"x-bare-reads", "ratio"}}},
 	{"Storage_Random", "Random reads, beside bare reads",
 		[]labelled{p99, {"records/s", "reads/s"}, {"bare-reads/s", "baseline"}, {"x-bare-reads", "ratio"}}},
+	{"Storage_Index", "Reads with mapped indexes, beside indexes in the heap",
+		[]labelled{{"records/s", "reads/s"}, {"unmapped-reads/s", "baseline"}, {"x-unmapped", "ratio"}}},
+	{"Storage_Send", "Zero-copy sends, beside sends through memory", throughputBeside("copying")[1:]},
 	{"Storage_Recovery", "Startup after a crash, beside a clean stop",
 		[]labelled{{"GiB", "GiB"}, {"unclean-s", "crash"}, {"clean-s", "clean"}, {"x-clean", "ratio"}}},
 	{"Producer_Throughput", "Produce throughput, beside a bare server", throughputBeside("sink")},
@@ -71,10 +75,6 @@ var layouts = []layout{
 	{"Tier_Read", "Remote reads, beside a bare S3 client",
 		[]labelled{{"MiB/s", "MiB/s"}, {"baseline-MiB/s", "baseline"}, {"x-baseline", "ratio"}}},
 }
-
-// partitioned is a second view of the flushed appends.
-var partitioned = layout{"Storage_Write", "Flushed appends, beside a group commit with checksums and partition files",
-	throughputBeside("bare-partitioned")[1:]}
 
 // group is results that belong in one table.
 type group struct {

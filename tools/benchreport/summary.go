@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/humanize"
 )
 
 // table is the main figures of a group. Its first column names the rows.
@@ -24,19 +23,25 @@ func writeSummary(s set, width int, out io.Writer) error {
 		return errors.New("the files have no results")
 	}
 	var text strings.Builder
-	for _, g := range s.groups() {
+	screen, rest := storageScreen(s, width)
+	for _, g := range rest.groups() {
 		text.WriteString(g.table().render(width))
 	}
-	g, _ := partitioned.take(s.under(partitioned.family))
-	text.WriteString(g.table().render(width) + backEnds(s).render(width) + "\n")
 	note := "figures are medians."
 	if strings.Contains(text.String(), "  ratio") {
 		note += " A ratio divides the two columns before it within each round: higher is better for throughput, and " +
 			"lower for time. A wide range means that the machine was busy."
 	}
-	text.WriteString(columns.Wrap("Note: ", note, width))
+	if len(rest) > 0 {
+		text.WriteString("\n" + columns.Wrap("Note: ", note, width))
+	}
+	text.WriteString(screen)
 	for _, warning := range s.warnings() {
 		text.WriteString(columns.Wrap("Warning: ", warning, width))
+	}
+	if len(rest) == 0 { // The goals would repeat the screen's loads. The report has them.
+		_, err := io.WriteString(out, text.String())
+		return err
 	}
 	required, stretch := checkTargets(s)
 	required = slices.DeleteFunc(required, func(c targetCheck) bool { return c.from.file == "" }) // those of other suites
@@ -50,6 +55,9 @@ func (s set) warnings() (all []string) {
 	for _, r := range s.runs() {
 		if why := r.config["incomplete"]; why != "" {
 			all = append(all, r.file+" is incomplete: "+why)
+		}
+		if fs, _, _ := strings.Cut(r.config["filesystem"], " "); fs == "tmpfs" || fs == "ramfs" {
+			all = append(all, r.file+" measures memory ("+fs+"), not a disk; set TMPDIR to a directory on one")
 		}
 		if failed := r.failedPreflight(); failed != "" {
 			all = append(all, "preflight checks failed for "+r.file+": "+failed)
@@ -129,28 +137,6 @@ func (g *group) sides() table {
 		if j := slices.Index(t.Header, peerTitle(r)); j >= 0 {
 			t.Rows[i][j] = r.figure("peer")
 		}
-	}
-	return t
-}
-
-// backEnds compares the storage results that differ only in their I/O back end.
-func backEnds(s set) table {
-	t := table{Title: "MB/s with io_uring and with system calls, in consecutive runs",
-		Header: []string{"", "io_uring", "syscalls", "ratio", "CPU ratio"}}
-	for _, ring := range s {
-		name, ok := strings.CutSuffix(ring.name, "/io=uring")
-		calls, paired := s.find(name + "/io=sync")
-		if !ok || !paired {
-			continue
-		}
-		ratio := func(unit string) string {
-			if calls.values[unit] == 0 {
-				return "-"
-			}
-			return humanize.Number(ring.values[unit] / calls.values[unit])
-		}
-		name = describeName(strings.TrimPrefix(name, "Storage_"))
-		t.Rows = append(t.Rows, []string{name, ring.figure("MB/s"), calls.figure("MB/s"), ratio("MB/s"), ratio("CPU-s/GB")})
 	}
 	return t
 }

@@ -46,6 +46,20 @@ func TestManualQuotesTheSummary(t *testing.T) {
 	wantAll(t, strings.Join(strings.Fields(got), " "), strings.Split(strings.Join(strings.Fields(sample), " "), "…")...)
 }
 
+// storage.txt is a default run of the storage suite, without the units that the summary does not show.
+func TestStorageSummaryIsOneScreen(t *testing.T) {
+	s, got := summaryOf(t, "testdata/storage.txt", 80)
+	if rows, lines := strings.Count(got, "\n  "), strings.Count(got, "\n"); rows != len(screenRows) || lines > 24 {
+		t.Errorf("%d rows in %d lines:\n%s", rows, lines, got)
+	}
+	readme, _ := os.ReadFile("../../README.md")
+	_, sample, _ := strings.Cut(string(readme), "```text\nFlushed")
+	wantAll(t, got, append(strings.SplitN(sample, "\n", 3)[:2], "1.24 ±26%  faster", "1.16 ±23%  no clear gain", "less memory")...)
+
+	s[0].config["filesystem"] = "tmpfs on /tmp"
+	wantAll(t, strings.Join(s.warnings(), "\n"), "measures memory (tmpfs)")
+}
+
 // A suite's redirected output has its summary too, and benchstat must still read it.
 func TestSummariesFitAndDoNotDisturbResults(t *testing.T) {
 	for _, file := range recordedFiles() {

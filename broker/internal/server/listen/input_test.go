@@ -16,7 +16,7 @@ import (
 )
 
 // pair returns the server's input and the client's end of a connection.
-func pair(t *testing.T) (*input, net.Conn) {
+func pair(t testing.TB) (*input, net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -119,7 +119,7 @@ type fileSpan struct {
 
 var openSpans atomic.Int32
 
-func openSpan(t *testing.T, path string, n int) *fileSpan {
+func openSpan(t testing.TB, path string, n int) *fileSpan {
 	f, err := os.Open(path)
 	if err != nil {
 		t.Error(err)

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/internal/columns"
+)
+
+// comparison is a figure of a storage benchmark beside its baseline. The name may have wildcards, and the rest are units.
+type comparison struct{ name, ours, theirs, ratio string }
+
+func throughputOf(name, baseline string) comparison {
+	return comparison{name, "MB/s", baseline + "-MB/s", "x-" + baseline}
+}
+
+func bothBounds(load string) []comparison {
+	return []comparison{throughputOf(flushed+load, "bare-group"), throughputOf(flushed+load+"/sustained", "bare-partitioned")}
+}
+
+const flushed, javaLoad = "Write/durability=fsync/", "batch=16KiB/writers=200x13/partitions=200"
+
+// screenRows lists the rows of the storage suite's screen, with the index of their table in screenHeaders.
+var screenRows = []struct {
+	table int
+	label string
+	cells []comparison
+}{
+	{0, "1 KiB records", bothBounds("record=1KiB/writers=64x5/partitions=64")},
+	{0, "10 KiB records", bothBounds("record=10KiB/writers=64x5/partitions=64")},
+	{0, "16 KiB batches", bothBounds(javaLoad)},
+	{0, "64 KiB batches", bothBounds("batch=64KiB/writers=8x5/partitions=8")},
+	{1, "sequential reads from disk, MB/s", []comparison{{"Sequential/*/*/*", "MB/s", "bare-MB/s", "x-bare-reads"}}},
+	{1, "random reads from disk, reads/s", []comparison{{"Random/*/*/*/*", "records/s", "bare-reads/s", "x-bare-reads"}}},
+	{1, "read of the newest record, p50", []comparison{{"Read/hot/batch=1KiB", "p50-us", "bare-pread-p50-us", "x-bare-pread"}}},
+	{1, "flushed write at half load, p50", []comparison{{flushed + "*/rate=half", "p50-us", "fdatasync-p50-us", "x-fdatasync-p50"}}},
+	{2, "io_uring, 16 KiB burst, MB/s", []comparison{throughputOf(flushed+javaLoad+"/io=uring", "system-calls")}},
+	{2, "mapped indexes, reads/s", []comparison{{"Index/*/*", "records/s", "unmapped-reads/s", "x-unmapped"}}},
+	{2, "mapped indexes, heap MiB/GiB", []comparison{{"Index/*/*", "index-MiB/GiB", "unmapped-index-MiB/GiB", "x-unmapped-index"}}},
+	{2, "zero-copy sends, MB/s", []comparison{throughputOf("Send/*/*", "copying")}},
+}
+
+var screenHeaders = [][]string{
+	{"Flushed, in MB/s", "burst", "bare log", "ratio", "sustained", "log+files", "ratio"},
+	{"Reads and latency", "engine", "bare", "ratio"},
+	{"What each technique gains", "with", "without", "ratio", ""},
+}
+
+const screenNote = "\"Bare\" programs do only the I/O, on the same disk. A burst ends when the log is flushed. A sustained " +
+	"round also writes and syncs each partition's file, as does log+files. Figures are medians; ± reaches the farthest round."
+
+// storageScreen renders the main results of the storage suite in a fixed order, and returns the other results.
+func storageScreen(s set, width int) (screen string, rest set) {
+	rest, tables := slices.Clone(s), make([]columns.Table, len(screenHeaders))
+	for _, row := range screenRows {
+		cells, found := []string{"  " + row.label}, false
+		for _, c := range row.cells {
+			r := c.find(s)
+			found = found || r.name != ""
+			rest = slices.DeleteFunc(rest, func(other result) bool { return other.name == r.name })
+			cells = append(cells, r.figure(c.ours), r.figure(c.theirs), c.spread(r))
+			if row.table == len(tables)-1 {
+				cells = append(cells, c.verdict(r))
+			}
+		}
+		if found {
+			tables[row.table].Add(cells...)
+		}
+	}
+	for i, t := range tables {
+		if len(t.Rows) > 0 {
+			t.Header, t.Right = screenHeaders[i], []int{1, 2, 4, 5}[:len(screenHeaders[i])/3*2]
+			screen += "\n" + t.Render(width)
+		}
+	}
+	if r := (comparison{name: "Random/*/*/*/*", ratio: "x-bare-reads"}).find(s); part(r.name, "io") == "sync" {
+		screen += "  io_uring was not measured.\n"
+	}
+	if screen != "" {
+		screen += "\n" + columns.Wrap("", screenNote, width)
+	}
+	return screen, rest
+}
+
+// find returns the last result that has the comparison, which prefers io=uring to io=sync, or an empty one.
+func (c comparison) find(s set) (last result) {
+	for _, r := range s {
+		if ok, _ := path.Match("Storage_"+c.name, r.name); ok && r.values[c.ratio] > 0 {
+			last = r
+		}
+	}
+	return last
+}
+
+// spread formats the ratio with the distance of the farthest round.
+func (c comparison) spread(r result) string {
+	ratio := r.values[c.ratio]
+	if ratio == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.2f ±%.0f%%", ratio, 100*max(r.values[c.ratio+":max"]/ratio-1, 1-r.values[c.ratio+":min"]/ratio))
+}
+
+// verdict calls a difference a gain or a loss only if it is at least 5 %, and all rounds agree.
+func (c comparison) verdict(r result) string {
+	higher, lower := "faster", "slower"
+	if strings.HasSuffix(c.ours, "MiB/GiB") {
+		higher, lower = "more memory", "less memory"
+	}
+	switch ratio := r.values[c.ratio]; {
+	case ratio >= 1.05 && r.values[c.ratio+":min"] > 1:
+		return higher
+	case ratio <= 0.95 && r.values[c.ratio+":max"] < 1:
+		return lower
+	}
+	return "no clear gain"
+}
