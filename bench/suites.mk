@@ -8,7 +8,7 @@
 RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
 ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
 SUMMARY := $(GO) run ./tools/benchreport summary
-KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record $(if $(RAW),,-brief) -summary '$(SUMMARY)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
+KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record $(if $(RAW),,-brief) -summary '$(SUMMARY) -pool $(RESULTS)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
 CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' -benchtime $(COUNT)x -timeout 60m
 
 ##@ Benchmarks

@@ -67,6 +67,7 @@ var programs = map[string]program{
 
 var (
 	directive = regexp.MustCompile(`^<!-- test: (.*) -->$`)
+	taskRow   = regexp.MustCompile("^\\|[^|]*\\| `([^`]+)`.*<!-- test: (.*) --> \\|$")
 	saved     = regexp.MustCompile(`^<!-- test: save ([a-zA-Z0-9_.-]+) -->$`)
 )
 
@@ -86,6 +87,13 @@ func parse(markdown string) (all []block, err error) {
 				}
 				all = append(all, b)
 				continue
+			}
+			if m := taskRow.FindStringSubmatch(lines[i]); m != nil {
+				b := block{line: i + 1, text: m[1] + "\n"}
+				if err := b.applyDirective(m[2]); err != nil {
+					return nil, fmt.Errorf("line %d: %w", b.line, err)
+				}
+				all = append(all, b)
 			}
 			if directive.MatchString(lines[i]) && (i+1 == len(lines) || lines[i+1] != "```sh") {
 				return nil, fmt.Errorf("line %d: no shell block follows", i+1)
@@ -197,6 +205,10 @@ func TestParse(t *testing.T) {
 	}
 	all, err = parse("<!-- test: stop background until up -->\n```sh\nfour\n```\n")
 	if err != nil || len(all) != 1 || !all[0].stop || all[0].until != "up" {
+		t.Errorf("%+v, %v", all, err)
+	}
+	all, err = parse("| `a` | `make b` | 1 min <!-- test: slow env C=1 --> |\n")
+	if err != nil || len(all) != 1 || all[0].text != "make b\n" || !all[0].slow {
 		t.Errorf("%+v, %v", all, err)
 	}
 	for _, bad := range []string{"<!-- test: save a.py -->\n```python\n", "<!-- test: needs cobol -->\n```sh\n```",

@@ -1,6 +1,5 @@
 // Package docs holds the manual. Its only code is the tests that keep the manual true: they run its shell blocks,
-// follow its links, check the source paths that it names, compare its figures with bench/results, and generate its
-// package map.
+// follow its links, check the source paths that it names, and generate its package map.
 //
 // # Shell blocks
 //
@@ -14,7 +13,7 @@
 //	<!-- test: stop -->                     first stop the last background block with SIGTERM; it must exit with 0.
 //	                                        "stop background until TEXT" combines the two
 //	<!-- test: exit 0,99 -->                accept these exit codes instead of 0
-//	<!-- test: env NAME=VALUE … -->         set these variables; must come last
+//	<!-- test: env NAME=VALUE … -->         set these variables, or add to GOFLAGS; must come last
 //	<!-- test: slow … -->                   run it only in `make test-docs`
 //	<!-- test: repo … -->                   run it in the repository's root, which `make` needs
 //	<!-- test: needs python … -->           run it only if python is installed; likewise node, java and go
@@ -24,6 +23,8 @@
 // as a file for later shell blocks:
 //
 //	<!-- test: save hello.py -->
+//
+// A table's row that ends with such a comment runs the command that starts its second column.
 //
 // # Samples of output
 //
@@ -41,9 +42,10 @@
 //
 // # Figures
 //
-// A comment after a quoted figure names its file in bench/results, and lists benchmark, unit and value:
+// A comment after a quoted figure lists its benchmark, unit and value. The tests of tools/benchreport compare that with
+// the pooled results. A unit that ends in :max stands for the highest round.
 //
-//	<!-- from 2026-12-24-failover-d1681917b4a6.txt
+//	<!-- from bench/results
 //	Failover/event=leader p50-ms 35
 //	-->
 package docs

@@ -73,6 +73,9 @@ func script(name, repo string, all []block, slow bool) string {
 		if b.repo || b.exit != "" || len(b.env) > 0 { // in a subshell
 			for _, e := range b.env {
 				name, value, _ := strings.Cut(e, "=")
+				if name == "GOFLAGS" {
+					value = os.Getenv(name) + " " + value
+				}
 				text = "export " + name + "=" + quote(value) + "\n" + text
 			}
 			codes := cmp.Or(b.exit, "0")

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -48,7 +49,11 @@ func (c *configuration) String() string {
 // describe returns the commit, the machine and the disk that holds dir. Undetermined values are "unknown".
 func describe(ctx context.Context, dir string) *configuration {
 	c := &configuration{}
-	c.set("commit", commit(ctx))
+	name, changes := commit(ctx)
+	c.set("commit", name)
+	if changes != "" {
+		c.set("changes", changes)
+	}
 	c.set("date", time.Now().UTC().Format(time.RFC3339))
 	c.set("machine", machine())
 	c.set("processor", field("/proc/cpuinfo", "model name"))
@@ -71,19 +76,28 @@ func describe(ctx context.Context, dir string) *configuration {
 	return c
 }
 
-// commit returns the commit hash, with "-dirty" if the tree has changes.
-func commit(ctx context.Context) string {
+// commit returns the commit hash. If the tree has changes, it appends "-dirty", and returns a hash of those changes.
+func commit(ctx context.Context) (name, changes string) {
 	id, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=12", "HEAD").Output()
 	if err != nil {
-		return "unknown"
+		return "unknown", ""
 	}
-	name := strings.TrimSpace(string(id))
+	name = strings.TrimSpace(string(id))
+
 	// Ignore the files that benchmark runs write.
-	if changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":/", ":/!bench/results",
-		":/!docs").Output(); err != nil || len(changed) > 0 {
-		name += "-dirty"
+	status, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "-z", "-uall", "--no-renames", "--", ":/",
+		":/!bench/results", ":/!docs").Output()
+	if err != nil {
+		return name + "-dirty", ""
+	} else if len(status) == 0 {
+		return name, ""
 	}
-	return name
+	sum := sha256.New()
+	for entry := range strings.SplitSeq(strings.TrimSuffix(string(status), "\x00"), "\x00") {
+		path := entry[len("XY "):]
+		fmt.Fprintf(sum, "%s\x00%s\x00", path, read(path))
+	}
+	return name + "-dirty", fmt.Sprintf("%.6x", sum.Sum(nil))
 }
 
 // preflight summarizes the failed checks.

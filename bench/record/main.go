@@ -4,7 +4,7 @@
 //	go run ./bench/record -name storage [-record] [-durability fsync] -- <arguments of go test>
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
 //
-// The latest output of each suite is saved in bin/benchmarks, for reports, even if the suite fails part-way. The
+// Each suite's outputs for the current code are saved in bin/benchmarks, for reports, even if it fails part-way. The
 // benchmarks get a temporary directory on a disk, which is removed afterwards; set TMPDIR to choose the disk to
 // measure. Use benchstat or tools/benchreport to evaluate the results.
 package main
@@ -21,6 +21,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,7 +151,7 @@ func (q *request) save(output []byte, commit string, failure error, errs io.Writ
 		output = append(fmt.Appendf(nil, "%s%v\n", incomplete, failure), output...)
 	}
 	last := q.lastFile()
-	if err := errors.Join(os.MkdirAll(q.last, 0o755), os.WriteFile(last, output, 0o644)); err != nil {
+	if err := q.replaceLast(output); err != nil {
 		return errors.Join(failure, err)
 	}
 	if failure != nil {
@@ -165,6 +166,28 @@ func (q *request) save(output []byte, commit string, failure error, errs io.Writ
 		fmt.Fprintln(errs, "Recorded in", name)
 	}
 	return err
+}
+
+// codeLines matches the lines of an output that identify the measured code.
+var codeLines = regexp.MustCompile(`(?m)^# commit: .*(\n# changes: .*)?`)
+
+// replaceLast saves a suite's latest output. The previous one stays as NAME.earlier.txt or NAME.earlier-N.txt, so that
+// reports pool them, until the suite runs on other code.
+func (q *request) replaceLast(output []byte) error {
+	stem, previous := q.name+".earlier", []byte(read(q.lastFile()))
+	err := os.MkdirAll(q.last, 0o755)
+	if code := codeLines.Find(previous); code != nil && bytes.Equal(code, codeLines.Find(output)) {
+		_, err = keep(q.last, stem, previous)
+	} else {
+		outdated, _ := filepath.Glob(filepath.Join(q.last, stem+"*.txt")) // a bad pattern matches nothing
+		for _, name := range outdated {
+			err = errors.Join(err, os.Remove(name))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(q.lastFile(), output, 0o644)
 }
 
 // execute runs the benchmarks.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,16 +13,19 @@ import (
 	"github.com/streambus/streambus/internal/humanize"
 )
 
-// published returns the newest results in dir, without those of other builds of StreamBus.
-func published(dir string) (set, error) {
+// readDir reads the results files in dir, except the single rounds that only compare uses.
+func readDir(dir string) (set, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil {
 		return nil, err
 	}
-	// single rounds, used only by compare
-	names = slices.DeleteFunc(names, func(n string) bool { return strings.Contains(n, "-baseline-") })
-	s, err := readFiles(names)
-	return slices.DeleteFunc(s.newest(), func(r result) bool {
+	return readFiles(slices.DeleteFunc(names, func(n string) bool { return strings.Contains(filepath.Base(n), "-baseline-") }))
+}
+
+// published returns the pooled results in dir, without those of other builds of StreamBus.
+func published(dir string) (set, error) {
+	s, err := readDir(dir)
+	return slices.DeleteFunc(s.pooled(), func(r result) bool {
 		return part(r.name, "peer") == "baseline" || cmp.Or(part(r.name, "release"), "this") != "this"
 	}), err
 }
@@ -53,7 +57,9 @@ func document(dir string) (string, error) {
 		return "", err
 	}
 	for i := range volume {
-		volume[i].file = volumeDir + "/" + volume[i].file
+		for j := range volume[i].lines {
+			volume[i].lines[j].file = volumeDir + "/" + volume[i].lines[j].file
+		}
 	}
 	d := &doc{results: s, volume: volume}
 	d.b.WriteString("# Benchmarks\n")
@@ -61,12 +67,12 @@ func document(dir string) (string, error) {
 		"The commit beside a figure links to its result file, which names the machine.", machines(s))
 	d.paragraph("`make docs` generates this page, and `make benchmark-report FROM=bench/results` renders the full tables.")
 	required, stretch := checkTargets(s)
-	d.specification(required)
-	d.kafka()
-	d.scenarios()
+	d.targets(required)
+	kafka, hardware := answers(s, volume)
+	d.answer(kafka)
 	d.sweep()
-	d.failover()
-	d.hardware()
+	d.caveats(kafka)
+	d.answer(hardware)
 	d.stretchGoals(stretch)
 	d.sentences("Degraded brokers", "One broker of three has a fault, and producers use `acks=all` "+method("degraded-brokers")+".", degraded)
 	d.sentences("Features", "Each feature has a suite of its own "+method("features")+".", features)
@@ -76,15 +82,14 @@ func document(dir string) (string, error) {
 
 // preflight lists the runs that started on a machine that failed a check.
 func (d *doc) preflight() {
-	var items string
+	var links []string
 	for _, r := range slices.Concat(d.results, d.volume).runs() {
-		if failed := r.failedPreflight(); failed != "" {
-			items += fmt.Sprintf("* [%s](../../bench/results/%[1]s): `%s`\n", r.file, failed)
+		if r.failedPreflight() != "" {
+			links = append(links, fmt.Sprintf("[%s](../../bench/results/%s)", suiteName.FindStringSubmatch(path.Base(r.file))[1], r.file))
 		}
 	}
-	if items != "" {
-		d.section("Failed preflight checks", "These checks failed just before a run, so its figures may be noisy. Each requirement is in parentheses.")
-		d.collapsed("The checks", func() { d.b.WriteString("\n" + items) })
+	if len(links) > 0 {
+		d.section("Failed preflight checks", "These runs may be noisy, and their files say why: "+strings.Join(links, ", ")+".")
 	}
 }
 
@@ -108,43 +113,62 @@ func (d *doc) collapsed(summary string, write func()) {
 	d.paragraph("</details>")
 }
 
+func (d *doc) answer(a answer) {
+	if len(a.Parts) > 0 {
+		d.section(a.Question, a.Note)
+	}
+	for _, p := range a.Parts {
+		write := func() {
+			d.paragraph("%s %s.", p.Note, method(p.method))
+			d.table(p.Table.Header, p.rows)
+		}
+		if p.Collapsed {
+			d.collapsed(p.Table.Title, write)
+		} else {
+			d.paragraph("### %s", p.Table.Title)
+			write()
+		}
+	}
+}
+
 // tableRow is a row of the page with the result that it shows.
 type tableRow struct {
 	from  result
 	cells []string
+	ratio string // the unit of the ratio in its cells, if that is not x-peer
 }
 
-// table writes rows and their source. If they come from several runs, each row names its own.
+// table writes rows and their runs. If they come from several commits, each row names its own.
 func (d *doc) table(headings []string, rows []tableRow) {
-	if len(rows) == 0 {
-		return
-	}
-	mixed := slices.ContainsFunc(rows, func(w tableRow) bool { return w.from.file != rows[0].from.file })
-	if mixed {
-		headings = append(headings, "Run")
-	}
-	d.paragraph("| %s |\n|%s", strings.Join(headings, " | "), strings.Repeat("---|", len(headings)))
+	t, from := tableOf("", headings, rows), set{}
 	for _, w := range rows {
-		if mixed {
-			w.cells = append(w.cells, source(w.from))
-		}
-		fmt.Fprintf(&d.b, "| %s |\n", strings.Join(w.cells, " | "))
+		from = append(from, w.from)
 	}
-	if !mixed && rows[0].from.file != "" {
-		d.paragraph("Run: %s.", source(rows[0].from))
+	mixed := slices.ContainsFunc(from, func(r result) bool { return r.code() != from[0].code() })
+	if mixed {
+		t.Header = append(headings, "Run")
+		for i, w := range rows {
+			t.Rows[i] = append(w.cells, source(w.from))
+		}
+	}
+	t.markdown(&d.b)
+	if !mixed && len(rows) > 0 {
+		d.paragraph("Run: %s.", source(from...))
 	}
 }
 
-// source returns a link to a result's file.
-func source(r result) string {
-	if r.file == "" {
-		return ""
+// source links to the files of results of one commit. The first link shows that commit, and the others are numbered.
+func source(results ...result) string {
+	text, dirty := strings.CutSuffix(results[0].config["commit"], "-dirty")
+	if text = text[:min(len(text), 8)]; dirty {
+		text += "-dirty"
 	}
-	commit, dirty := strings.CutSuffix(r.config["commit"], "-dirty")
-	if commit = commit[:min(len(commit), 8)]; dirty {
-		commit += "-dirty"
+	var links []string
+	for i, run := range set(results).runs() {
+		links = append(links, fmt.Sprintf("[%s](../../bench/results/%s)", text, run.file))
+		text = strconv.Itoa(i + 2)
 	}
-	return fmt.Sprintf("[%s](../../bench/results/%s)", commit, r.file)
+	return strings.Join(links, ", ")
 }
 
 // method returns a link to a section of benchmark-method.md.
@@ -157,7 +181,8 @@ func machines(s set) string {
 		c := r.config
 		kib, _ := strconv.ParseFloat(strings.TrimSuffix(c["memory"], " kB"), 64) // 0 if unknown
 		filesystem, _, _ := strings.Cut(c["filesystem"], " ")
-		one := fmt.Sprintf("%s with %s cores (%s), %.0f GiB of memory and %s", c["machine"], c["cores"], c["processor"], kib/(1<<20), filesystem)
+		one := fmt.Sprintf("%s with %s cores (%s), %.0f GiB of memory and %s (journal: %s, FUA: %s)", c["machine"], c["cores"],
+			c["processor"], kib/(1<<20), filesystem, cmp.Or(c["journal"], "unknown"), cmp.Or(c["fua"], "unknown"))
 		if !slices.Contains(all, one) {
 			all = append(all, one)
 		}
@@ -190,17 +215,10 @@ var failoverHeadings = []string{"Fault of the leader", "StreamBus", "Kafka", "Tr
 
 func failoverRows(s set) (rows []tableRow) {
 	for _, e := range failoverEvents {
-		if r, ok := s.find("Failover/event=" + e.name); ok {
+		for _, r := range s.setups("Failover/event=" + e.name) {
 			trials := humanize.Number(r.values["times"]) + " and " + humanize.Number(r.values["kafka-times"])
-			rows = append(rows, tableRow{r, []string{e.title, r.format("p50-ms"), r.format("kafka-p50-ms"), trials}})
+			rows = append(rows, tableRow{from: r, cells: []string{e.title, r.format("p50-ms"), r.format("kafka-p50-ms"), trials}})
 		}
 	}
 	return rows
-}
-
-func (d *doc) failover() {
-	if rows := failoverRows(d.results); len(rows) > 0 {
-		d.paragraph("### Failover\n\n%s %s.", failoverNote, method("failover"))
-		d.table(failoverHeadings, rows)
-	}
 }

@@ -32,8 +32,8 @@ func TestDocumentIsCurrent(t *testing.T) {
 		}
 		runs, _ := filepath.Glob(dir + "/*.txt") // the pattern is valid
 		for _, name := range runs {
-			if !slices.ContainsFunc(s, func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
-				t.Errorf("%s is superseded by newer runs: remove it", name)
+			if !slices.ContainsFunc(s.runs(), func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
+				t.Errorf("%s is superseded by runs of a newer commit: remove it", name)
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func reportOf(t *testing.T, file string) string {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	v := newView(s.newest())
+	v := newView(s.pooled())
 	v.markdown(&b)
 	return b.String()
 }
@@ -98,24 +98,13 @@ func TestReportsAnswerTheQuestionsInOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	order := regexp.MustCompile(`(?s)Are the targets met.*compare with Kafka.*Both flushing.*How near is the hardware.*Stretch goals`)
+	pictures := regexp.MustCompile(`(?s)^[^<]*<section><h2>Are the targets met.*<svg.*StreamBus / Kafka.*<svg.*Latency percentiles.*<svg`)
+	if _, main, _ := strings.Cut(string(html), `<main class="wrap">`); !pictures.MatchString(strings.Split(main, "<table")[0]) {
+		t.Errorf("the report does not open with %s", pictures)
+	}
+	order := regexp.MustCompile(`(?s)Are the targets met.*compare with Kafka.*oth flushing.*How near is the hardware.*Stretch goals`)
 	if !order.Match(html) || !order.MatchString(pageOf(t, "../../bench/results")) {
 		t.Errorf("the report or the page does not match %s", order)
-	}
-}
-
-func TestTargetsUseNewestRun(t *testing.T) {
-	dir := t.TempDir()
-	const bench = "BenchmarkTargets/rate=10000/record=100B-2 1 30 run-s "
-	record(t, dir, "b-old.txt", "2026-01-01T00:00:00Z", bench+"1000 p50-us 1000 p95-us 1000 p99-us")
-	record(t, dir, "a-new.txt", "2026-01-02T00:00:00Z", bench+"5000 p50-us 7000 p95-us 8000 p99-us 0.5 cores",
-		bench+"6000 p50-us", bench+"9000 p50-us", // the median of repeated lines is used
-		"BenchmarkTargets/replicas=3/record=100B-2 1 90000 records/s 30 run-s")
-	text := pageOf(t, dir)
-	wantAll(t, text, "meets 3 of 5 measured targets of its specification", "30 s for 26 targets", "| end-to-end p50 | 6 ms | < 5 ms |",
-		"| MISSED | Three replicas | throughput | 90,000 records/s | > 100,000 records/s |", "results/a-new.txt")
-	if strings.Contains(text, "b-old") {
-		t.Error("the older run is still shown")
 	}
 }
 
@@ -244,6 +233,9 @@ func TestReportIsSelfContained(t *testing.T) {
 		if !bytes.Contains(html, []byte(want)) || !bytes.Contains(md, []byte(want)) {
 			t.Errorf("%q is missing", want)
 		}
+	}
+	if bytes.Contains(html, []byte("arget")) || bytes.Contains(html, []byte("Kafka")) {
+		t.Error("the page speaks of suites that have not run")
 	}
 	if bytes.Contains(html, []byte("x=<1>")) || bytes.Contains(html, []byte("src=")) ||
 		bytes.Count(html, []byte("href=")) != bytes.Count(html, []byte(`href="#`)) {

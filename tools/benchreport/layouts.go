@@ -46,10 +46,10 @@ var layouts = []layout{
 	{"Storage_Send", "Zero-copy sends, beside sends through memory", throughputBeside("copying")[1:]},
 	{"Storage_Recovery", "Startup after a crash, beside a clean stop",
 		[]labelled{{"GiB", "GiB"}, {"unclean-s", "crash"}, {"clean-s", "clean"}, {"x-clean", "ratio"}}},
-	{"Producer_Throughput", "Produce throughput, beside a bare server", throughputBeside("sink")},
+	{"Producer_Throughput", "Produce throughput in bursts, beside a bare server", throughputBeside("sink")},
 	{"Producer_Send", "Synchronous sends, beside a bare server", latencyBeside("sink")},
 	{"Producer_SendBatch", "Synchronous batches, beside a bare server", latencyBeside("sink")},
-	{"Concurrent_Producers", "Concurrent producers, beside a bare server", throughputBeside("sink")},
+	{"Concurrent_Producers", "Concurrent producers in bursts, beside a bare server", throughputBeside("sink")},
 	{"Consumer_Throughput", "Consume throughput, beside a bare sendfile", throughputBeside("sendfile")},
 	{"Consumer_Receive", "Fetches of one record, beside a bare sendfile", latencyBeside("sendfile")},
 	{"Concurrent_Consumers", "Concurrent consumers, beside a bare sendfile", throughputBeside("sendfile")},
@@ -57,14 +57,14 @@ var layouts = []layout{
 	{"Targets", "End-to-end latency", []labelled{p50, p99, {"cores", "cores"}, {"late-p99-us", "generator's p99 delay"}}},
 	{"Targets", "One client at full speed", []labelled{mbps, records}},
 	{"Replication_Ack", "Replicated acknowledgements, beside one broker", latencyBeside("single")},
-	{"TLS_Produce", "Producing over TLS, beside plaintext", throughputBeside("plaintext")},
+	{"TLS_Produce", "Producing over TLS in bursts, beside plaintext", throughputBeside("plaintext")},
 	{"TLS_Consume", "Consuming over TLS, beside plaintext", throughputBeside("plaintext")},
 	{"Broker_Burst", "A new broker's first writes, beside the default settings", throughputBeside("default")},
 	{"Broker_Start", "Startup, beside an empty broker", []labelled{{"s/start", "time"}, {"empty-s/start", "empty"}, {"x-empty", "ratio"}}},
 	{"Protocol_Compress", "Compression", []labelled{mbps, {"packed/plain", "relative size"}, timeOfOp}},
 	{"Load", "Load scripts", []labelled{{"p99-us", "ack p99"}, {"e2e-p99-us", "e2e p99"}, {"errors/op", "error rate"}, records}},
 	{"Scenarios", scenariosTitle, []labelled{records, {"e2e-p50-us", "e2e p50"}, {"e2e-p99-us", "e2e p99"}, {"cores", "cores"},
-		{"pass", "pass"}, {"fail", "fail"}, {"invalid", "invalid"}}},
+		{"fail", "fail"}, {"invalid", "invalid"}}},
 	{"Failover", "Time without writes",
 		[]labelled{{"kafka-p50-ms", "Kafka p50"}, {"kafka-p99-ms", "Kafka p99"}, {"p50-ms", "p50"}, {"p99-ms", "p99"}}},
 	{"Failover", "Throughput without a fault", []labelled{{"kafka-p50-records/s", "Kafka"}, {"p50-records/s", "records/s"}}},
@@ -96,7 +96,7 @@ func (l *layout) take(s set) (g group, rest set) {
 	return g, rest
 }
 
-// groups puts each result in exactly one group. A family without a layout shows its leading units.
+// groups puts each result but the stalls in exactly one group. A family without a layout shows its leading units.
 func (s set) groups() (all []group) {
 	families := s.families()
 	place := func(family string) uint { // -1 wraps around, so a family without a layout comes last
@@ -107,6 +107,9 @@ func (s set) groups() (all []group) {
 		rest := s.under(family)
 		if family == "Sustained" || family == "Unflushed" || family == "Peer" {
 			all = append(all, peerGroups(sustainedOrder(rest))...)
+			continue
+		}
+		if family == "Stall" { // see stallRows
 			continue
 		}
 		for _, l := range layouts {

@@ -26,10 +26,11 @@ const help = `benchreport turns results in the Go benchmark format into tables, 
 
 Usage:
   benchreport report [-o DIR] FILE...
-      Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md, from the newest run of each benchmark.
+      Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md. It pools all rounds of each benchmark's newest commit.
       Default: -o bin/benchmarks.
-  benchreport summary FILE...
+  benchreport summary [-pool DIR] FILE...
       Print the main figures beside their baselines, and the targets, met or missed. "storage" is an alias.
+      -pool adds the rounds in DIR that have the same benchmark, commit, machine, disk and length.
   benchreport plan [-count 8] [-alpha 0.05] BASE
       Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
   benchreport docs [-results DIR] [-o DIR]
@@ -84,8 +85,9 @@ func run(args []string, out, errs io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return writeReport(s.newest(), *dir, errs)
+		return writeReport(s.pooled(), *dir, errs)
 	case "summary", "storage":
+		dir := f.String("pool", "", "directory with earlier runs, whose rounds of the same benchmarks count too")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
@@ -93,7 +95,14 @@ func run(args []string, out, errs io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return writeSummary(s.newest(), cmp.Or(columns.Of(out), 80), out)
+		if *dir != "" {
+			earlier, err := readDir(*dir)
+			if err != nil {
+				return err
+			}
+			s = s.withEarlier(earlier)
+		}
+		return writeSummary(s.pooled(), cmp.Or(columns.Of(out), 80), out)
 	case "plan":
 		count := f.Int("count", 8, "samples of each benchmark on each side")
 		alpha := f.Float64("alpha", 0.05, "probability of any false positive over all comparisons")

@@ -9,8 +9,7 @@ import (
 	"github.com/streambus/streambus/internal/humanize"
 )
 
-// headline is a load of bench/peers, with the measures that the comparison with Kafka shows. SIZE in the title stands for the
-// size of a bulk load.
+// headline is a load of bench/peers, with the measures that the comparison with Kafka shows.
 type headline struct {
 	load, title string
 	measures    []labelled
@@ -20,7 +19,8 @@ var (
 	latencyMeasures = []labelled{{"e2e-p50-us", "p50"}, {"e2e-p99-us", "p99"}}
 	steadyMeasures  = append(slices.Clone(latencyMeasures), labelled{"delivered-MB_s", "delivered"})
 	rateMeasures    = append(slices.Clone(latencyMeasures), labelled{"cores-cores", "CPU"})
-	bulkMeasures    = []labelled{{"produce-MB_s", "acknowledged"}, {"synced-MB_s", "on disk"}}
+	bulkMeasures    = []labelled{{"burst-MB_s", "acknowledged"}, {"synced-MB_s", "on disk"}}
+	longMeasures    = []labelled{{"sustained-MB_s", "acknowledged"}}
 )
 
 var oneReplica = []headline{
@@ -29,31 +29,51 @@ var oneReplica = []headline{
 	{"steady-light", "20 MB/s over 16 partitions", latencyMeasures},
 	{"steady", "100 MB/s with rolls and retention", steadyMeasures},
 	{"steady-wide", "200 MB/s over 200 partitions", steadyMeasures},
+	{"sustained-stock", "64 producers with default batches", longMeasures},
+	{"sustained-1MB", "1 MB batches", longMeasures},
 	{"stock", "64 producers with default batches", bulkMeasures},
-	{"1MB", "SIZE in 1 MB batches", bulkMeasures},
+	{"1MB", "1 MB batches", bulkMeasures},
 	{"catch-up", "Catch-up reads from the disk", []labelled{{"consume-MB_s", "throughput"}}},
 	{"memory", "After a bulk load", []labelled{{"RSS-loaded-MB", "resident memory"}}},
 }
 
 var threeReplicas = []headline{
 	{"replicated-rate", "500 records/s of 1 KiB", rateMeasures},
-	{"replicated-bulk", "SIZE at full speed", bulkMeasures},
+	{"replicated-sustained", "Full speed", longMeasures},
+	{"replicated-bulk", "Full speed", bulkMeasures},
+}
+
+// deployments are the configurations in which the brokers are compared.
+var deployments = []struct {
+	title, method string
+	loads         []headline
+}{
+	{"One replica", "sustained-load", oneReplica}, {"One replica with TLS", "sustained-load", withTLS(oneReplica)},
+	{"Three replicas", "three-replicas", threeReplicas}, {"Three replicas with TLS", "three-replicas", withTLS(threeReplicas)},
+}
+
+func withTLS(loads []headline) (all []headline) {
+	for _, h := range loads {
+		all = append(all, headline{h.load + "-tls", h.title, h.measures})
+	}
+	return all
 }
 
 // durability is one way to compare StreamBus with Kafka. family and peer select its results.
 type durability struct{ title, note, family, peer string }
 
 var durabilities = []durability{
-	{"With their defaults", "StreamBus flushes each record before it acknowledges it, and Kafka does not.", "Sustained", "kafka"},
-	{"Both flushing", "Kafka has flush.messages=1.", "Sustained", "kafka-flush"},
-	{"Neither flushing", "StreamBus acknowledges from the page cache, as Kafka does.", "Unflushed", "kafka"},
+	{"with their defaults", "StreamBus flushes before it acknowledges, and Kafka does not", "Sustained", "kafka"},
+	{"both flushing", "Kafka has flush.messages=1", "Sustained", "kafka-flush"},
+	{"neither flushing", "Both acknowledge from the page cache", "Unflushed", "kafka"},
 }
 
 const (
 	kafkaTitle = "How does it compare with Kafka?"
 	ratioNote  = "A ratio is the median of the ratios within rounds, so it can differ from the ratio of the two medians."
 	kafkaNote  = "Both are warm, and latencies are end-to-end. Figures are medians of interleaved rounds. " + ratioNote +
-		" Their range is in parentheses. A side is better only if it won every round by over 1%, and overloaded if it fell 4 s behind."
+		" Their range is in parentheses. A side is better only if it won every round by over 1%, and overloaded if it fell 4 s behind. " +
+		"A burst goes to an idle broker, which can absorb it faster than it sustains."
 )
 
 var comparisonHeadings = []string{"", "StreamBus", "Kafka", "StreamBus / Kafka", "Better"}
@@ -65,8 +85,9 @@ func (w durability) rows(s set, loads []headline) (rows []tableRow) {
 		for _, m := range h.measures {
 			for _, r := range s.under(w.family + "/load=" + h.load + "/measure=" + m.name) {
 				if part(r.name, "peer") == w.peer {
-					title := strings.Replace(prefix, "SIZE", r.config["sustained"], 1) + m.title
-					rows = append(rows, tableRow{r, []string{title, r.format("streambus"), r.format("peer"), ratioCell(r, "x-peer"), winner(r)}})
+					title := prefix + m.title + r.extent() + r.setupNote()
+					rows = append(rows, tableRow{from: r, cells: []string{title, r.format("streambus") + latencyMiss(s, r), r.format("peer"),
+						ratioCell(r, "x-peer"), winner(r)}})
 					prefix = "… "
 				}
 			}
@@ -75,14 +96,28 @@ func (w durability) rows(s set, loads []headline) (rows []tableRow) {
 	return rows
 }
 
+// latencyMiss notes if StreamBus misses a latency target at a fixed rate of records, beside the bare server's figure.
+func latencyMiss(s set, r result) string {
+	for i, p := range percentiles {
+		if part(r.name, "measure") != "e2e-"+p+"-us" || !strings.Contains(part(r.name, "load"), "rate") {
+			continue
+		}
+		t := required("", "", p+"-us", below, latencyLimits[i])
+		if c, _ := t.judge(targetCheck{}, s, r, "streambus"); c.Verdict != targetMet {
+			return " (" + strings.TrimSuffix(c.Verdict+"; bare server "+c.Bare, "; bare server ") + ")"
+		}
+	}
+	return ""
+}
+
 // ratioCell formats a ratio with its range. It is empty if a side was overloaded.
 func ratioCell(r result, unit string) string {
 	x, ok := r.values[unit]
 	if !ok || math.IsInf(r.values["peer"]+r.values["streambus"], 1) {
 		return ""
 	}
-	if lo, ranged := r.values[unit+":min"]; ranged {
-		return fmt.Sprintf("%s (%s–%s)", humanize.Number(x), humanize.Number(lo), humanize.Number(r.values[unit+":max"]))
+	if lo, hi := r.span(unit); lo != hi {
+		return fmt.Sprintf("%s (%s–%s)", humanize.Number(x), humanize.Number(lo), humanize.Number(hi))
 	}
 	return humanize.Number(x)
 }
@@ -90,9 +125,10 @@ func ratioCell(r result, unit string) string {
 // winner names the side that won every round, if any. A difference below 1% is a tie, as between two sides that both
 // deliver the offered rate.
 func winner(r result) string {
-	lo, ranged := r.values["x-peer:min"]
+	lo, hi := r.span("x-peer")
+	_, ranged := r.values["x-peer:min"]
 	switch {
-	case !ranged || lo <= 1.01 && r.values["x-peer:max"] >= 0.99:
+	case (!ranged && len(r.lines) == 1) || (lo <= 1.01 && hi >= 0.99):
 		return ""
 	case peerWins(r):
 		return "Kafka"
@@ -100,94 +136,42 @@ func winner(r result) string {
 	return "StreamBus"
 }
 
-// kafka writes the main comparisons with Kafka, whichever side wins them.
-func (d *doc) kafka() {
-	rowsOf := func(s set, loads []headline) (all []tableRow) {
-		for _, w := range durabilities {
-			all = append(all, w.rows(s, loads)...)
-		}
-		return all
-	}
-	all := rowsOf(slices.Concat(d.results, d.volume), slices.Concat(oneReplica, threeReplicas))
-	if len(all) == 0 {
-		return
-	}
-	_, version, _ := strings.Cut(all[0].from.config["version-kafka"], "-")
-	d.section(kafkaTitle, "StreamBus runs beside Apache Kafka "+version+" "+method("sustained-load")+". "+kafkaNote)
-	if rows := rowsOf(d.results, oneReplica); len(rows) > 0 {
-		d.comparison("###", d.results, oneReplica)
-		d.otherMetrics()
-		d.collapsed("Settings and commands", func() { d.settings(rows) })
-	}
-	cluster := "Three brokers share the cores and the disk, with `acks=all` " + method("three-replicas") + "."
-	for _, c := range []struct {
-		title, note string
-		results     set
-		loads       []headline
-	}{
-		{"One replica on a network volume", "", d.volume, oneReplica},
-		{"Three replicas", cluster, d.results, threeReplicas},
-		{"Three replicas on a network volume", cluster, d.volume, threeReplicas},
-	} {
-		rows := rowsOf(c.results, c.loads)
-		if len(rows) == 0 {
-			continue
-		}
-		if rows[0].from.config["volume"] != "" {
-			c.note = strings.TrimSpace(c.note + " " + volumeNote(rows))
-		}
-		d.paragraph("### %s\n\n%s", c.title, c.note)
-		d.collapsed("Results and settings", func() {
-			d.comparison("####", c.results, c.loads)
-			d.settings(rows)
-		})
-	}
-	d.shrunkenISRs(slices.Concat(d.results, d.volume))
-}
-
-func volumeNote(rows []tableRow) string {
-	return fmt.Sprintf("The brokers use a simulated cloud volume, a %s %s. Without flushing, Kafka can exceed those limits for as long as "+
-		"the page cache absorbs the load.", rows[0].from.config["volume"], method("network-volumes"))
-}
-
-// comparison writes a table for each durability that has results, below a heading of that level.
-func (d *doc) comparison(level string, s set, loads []headline) {
-	for _, w := range durabilities {
-		if rows := w.rows(s, loads); len(rows) > 0 {
-			d.paragraph("%s %s\n\n%s", level, w.title, w.note)
-			d.table(comparisonHeadings, rows)
-		}
-	}
-}
-
 // runFacts are the facts of a run that say how to repeat it.
 var runFacts = []labelled{
-	{"settings-streambus-fsync", "StreamBus"}, {"settings-sustained-streambus-page-cache", "StreamBus, not flushing"},
-	{"settings-kafka", "Kafka"}, {"settings-sustained-kafka-flush", "Kafka, flushing"}, {"command", "Command"},
+	{"settings-streambus-fsync", "StreamBus"}, {"settings-kafka", "Kafka"}, {"version-kafka", "Version"},
+	{"tls", "TLS"}, {"volume", "Volume"}, {"command", "Command"},
 }
 
-// settings lists the settings and commands of the runs that the rows come from.
-func (d *doc) settings(rows []tableRow) {
+// caveats writes what a reader needs to weigh and to repeat the comparisons.
+func (d *doc) caveats(a answer) {
+	var sources set
+	for _, p := range a.Parts {
+		for _, w := range p.rows {
+			if part(w.from.name, "load") != "" {
+				sources = append(sources, w.from)
+			}
+		}
+	}
+	if len(sources) == 0 {
+		return
+	}
+	d.paragraph("### Other metrics and settings")
+	d.otherMetrics()
+	d.shrunkenISRs(slices.Concat(d.results, d.volume))
 	var items []string
-	for _, fact := range runFacts {
-		for _, w := range rows {
-			value := w.from.config[fact.name]
-			if item := fmt.Sprintf("* **%s:** `%s`", fact.title, value); value != "" && !slices.Contains(items, item) {
+	for _, r := range sources.runs() {
+		items = append(items, fmt.Sprintf("* [%s](../../bench/results/%[1]s)", r.file))
+		if r.config["memory-before"] == "" {
+			items = append(items, "  * The run did not touch the memory for the page cache first, which slows Kafka.")
+		}
+		for _, fact := range runFacts {
+			item := fmt.Sprintf("  * **%s:** `%s`", fact.title, r.config[fact.name])
+			if r.config[fact.name] != "" && !slices.Contains(items, item) {
 				items = append(items, item)
 			}
 		}
 	}
-	if len(items) > 0 {
-		d.paragraph("%s", strings.Join(items, "\n"))
-	}
-	d.unfilledNote(rows)
-}
-
-// unfilledNote names a run on memory that the host may not have backed.
-func (d *doc) unfilledNote(rows []tableRow) {
-	if i := slices.IndexFunc(rows, func(w tableRow) bool { return w.from.config["memory-before"] == "" }); i >= 0 {
-		d.paragraph("Run %s did not touch the memory for the page cache first, which slows Kafka.", source(rows[i].from))
-	}
+	d.collapsed("Settings and commands", func() { d.paragraph("Each setting is listed for its first run.\n\n%s", strings.Join(items, "\n")) })
 }
 
 // shrunkenISRs warns if a cluster dropped a follower under a replicated load.

@@ -18,12 +18,18 @@ func TestComparisonShowsWinsAndLosses(t *testing.T) {
 		bench+"1MB/measure=synced-MB_s"+more+"400 streambus 320 peer 1.25 x-peer 1.1 x-peer:min 1.3 x-peer:max",
 		bench+"replicated-bulk/measure=produce-MB_s"+more+"100 streambus 200 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
 		bench+"replicated-bulk/measure=ISR-replicas"+more+"2 streambus 3 peer 0.67 x-peer",
+		bench+"replicated-sustained-tls/measure=sustained-MB_s/better=more/peer=kafka 1 60 streambus 50 peer 1.2 x-peer",
+		bench+"replicated-sustained-tls/measure=sustained-MB_s/better=more/peer=kafka 1 70 streambus 50 peer 1.4 x-peer",
+		bench+"replicated-rate-tls/measure=e2e-p50-us"+less+"6000 streambus 9000 peer",
+		bench+"replicated-rate-tls/measure=e2e-p50-us/better=less/peer=bare-server 3 6000 streambus 2000 peer",
 		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=nats-sync/streambus=fsync 3 4 streambus 1 peer 4 x-peer",
 		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=nats/streambus=fsync 3 4 streambus 1 peer 4 x-peer")
 	wantAll(t, pageOf(t, dir), ": p50 | 2 ms | 1 ms | 2 (1.5–3) | Kafka |\n| … p99 | 20 ms | 150 ms | 0.1 (0.08–1.2) |  |\n"+
-		"| 1024 MiB in 1 MB batches: on disk | 400 MB/s | 320 MB/s | 1.25 (1.1–1.3) | StreamBus |\n\nRun: [c-p.txt](../../bench/results/p.txt).",
+		"| 1 MB batches: on disk (burst) | 400 MB/s | 320 MB/s | 1.25 (1.1–1.3) | StreamBus |\n\nRun: [c-p.txt](../../bench/results/p.txt).",
 		"Kafka with its defaults is better in 1 of 3 metrics", "NATS JetStream is better in 1 of 1",
-		"| 1024 MiB at full speed: acknowledged | 100 MB/s | 200 MB/s | 0.5 (0.4–0.6) | Kafka |",
+		"| Full speed: acknowledged (burst) | 100 MB/s | 200 MB/s | 0.5 (0.4–0.6) | Kafka |",
+		"<summary>Three replicas with TLS: with their defaults", "| 6 ms (MISSED; bare server 2 ms) | 9 ms |",
+		"| Full speed: acknowledged (sustained) | 65 MB/s | 50 MB/s | 1.3 (1.2–1.4) | StreamBus |",
 		"smallest ISR had 2 replicas in StreamBus and 3 in Kafka")
 }
 
@@ -37,7 +43,7 @@ func TestPartialRunKeepsOtherLoadsAndNamesItsMethod(t *testing.T) {
 		bench+"steady/measure=e2e-p99-us"+kafka+"6000 streambus 24000"+ratios)
 	wantAll(t, pageOf(t, dir), "| 6 ms | 24 ms | 0.25 (0.2–0.3) | StreamBus | [c-new.tx](",
 		"| 300 MB | 1,200 MB | 0.25 (0.2–0.3) | StreamBus | [c-old.tx](",
-		"old.txt) did not touch the memory")
+		"old.txt)\n  * The run did not touch the memory")
 }
 
 func TestBothDisksShowEachDurability(t *testing.T) {
@@ -55,6 +61,6 @@ func TestBothDisksShowEachDurability(t *testing.T) {
 		bench+"kafka 3 8000 streambus 4000 peer 2 x-peer 1.5 x-peer:min 3 x-peer:max",
 		bench+"kafka-flush 3 8000 streambus +Inf peer 0 x-peer 0 x-peer:min 0 x-peer:max")
 	wantAll(t, pageOf(t, dir), "| 2 ms | 4 ms | 0.5 (0.4–0.6) | StreamBus |", "| 2 ms | 2 ms | 1 (0.9–1.1) |  |",
-		"### Neither flushing", "| 1 ms | 4 ms | 0.25 |  |", "| 8 ms | 4 ms | 2 (1.5–3) | Kafka |", "| 8 ms | overloaded |  | StreamBus |",
-		"**Kafka:** `defaults, a=1`", "a model with 125 MB/s", "results/volume/p.txt): `swap is on (off)`")
+		"### One replica: neither flushing", "| 1 ms | 4 ms | 0.25 |  |", "| 8 ms | 4 ms | 2 (1.5–3) | Kafka |", "| 8 ms | overloaded |  | StreamBus |",
+		"**Kafka:** `defaults, a=1`", "`model with 125 MB/s", "say why: [p](../../bench/results/volume/p.txt)")
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -13,14 +14,12 @@ import (
 	"strings"
 
 	"golang.org/x/perf/benchfmt"
-
-	"github.com/streambus/streambus/internal/stats"
 )
 
 // set is a list of results in file order.
 type set []result
 
-// result is one benchmark line.
+// result is one benchmark line, or several that are pooled.
 type result struct {
 	name string // without "Benchmark" and the GOMAXPROCS suffix
 	pkg  string // last element of the import path
@@ -29,11 +28,14 @@ type result struct {
 	outcome string
 	config  map[string]string
 	values  map[string]float64 // by unit
+	rounds  int
+	lines   set // the pooled lines, newest first
 }
 
 // configKeys lists the facts of a run to show, in order.
-var configKeys = []string{"incomplete", "commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
-	"filesystem", "disk", "volume", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "sustained",
+var configKeys = []string{"incomplete", "commit", "changes", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
+	"filesystem", "journal", "fua", "disk", "volume", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "tls",
+	"sustained", "burst",
 	"settings-streambus-fsync", "settings-sustained-streambus-page-cache",
 	"settings-kafka", "settings-sustained-kafka-flush", "round", "overload", "warm-up-kafka",
 	"idle", "version-kafka", "version-baseline", "command"}
@@ -53,28 +55,27 @@ func readFiles(names []string) (s set, err error) {
 		for r.Scan() {
 			switch rec := r.Result().(type) {
 			case *benchfmt.SyntaxError:
-				err = rec
+				return nil, fmt.Errorf("reading results: %w", rec)
 			case *benchfmt.Result:
 				s = append(s, newResult(rec, filepath.Base(name)))
 			}
-			if err != nil {
-				break
-			}
 		}
-		if err == nil {
-			err = r.Err()
-		}
-		if err != nil {
+		if err := r.Err(); err != nil {
 			return nil, fmt.Errorf("reading results: %w", err)
 		}
 	}
 	return s, nil
 }
 
+var (
+	gomaxprocs = regexp.MustCompile(`-\d+$`)
+	roundUnits = []string{"run-s", "streambus", "pass"}
+)
+
 func newResult(rec *benchfmt.Result, file string) result {
-	name, _, _ := strings.Cut(string(rec.Name), " ")
-	if base := strings.TrimSuffix(string(rec.Name.Full()), "-"+gomaxprocs(rec.Name)); gomaxprocs(rec.Name) != "" {
-		name = base
+	name := gomaxprocs.ReplaceAllString(rec.Name.String(), "")
+	if load := part(name, "load"); load != "" && load != "stock-java" { // older files do not call their bursts that
+		name = strings.Replace(name, "=produce-MB_s", "=burst-MB_s", 1)
 	}
 	r := result{name: name, outcome: rec.GetConfig("outcome"), pkg: path.Base(rec.GetConfig("pkg")), file: file,
 		config: map[string]string{}, values: map[string]float64{}}
@@ -93,38 +94,12 @@ func newResult(rec *benchfmt.Result, file string) result {
 		}
 		r.values[unit] = value
 	}
+	// An iteration is a round in the suites that report these units. In other benchmarks it is one operation.
+	r.rounds = 1
+	if slices.ContainsFunc(rec.Values, func(v benchfmt.Value) bool { return slices.Contains(roundUnits, v.Unit) }) {
+		r.rounds = max(rec.Iters, 1)
+	}
 	return r
-}
-
-// gomaxprocs returns the numeric suffix of a name, or "".
-func gomaxprocs(n benchfmt.Name) string {
-	_, parts := n.Parts()
-	if len(parts) > 0 {
-		if last := string(parts[len(parts)-1]); strings.HasPrefix(last, "-") {
-			return last[1:]
-		}
-	}
-	return ""
-}
-
-// newest keeps the latest run of each benchmark, reducing repeated lines to the median of each unit. The name alone
-// identifies a benchmark, as it does in the tables, so one that moves to another package replaces its older results.
-func (s set) newest() set {
-	latest := map[string]set{}
-	for _, r := range s {
-		switch old := latest[r.name]; {
-		case old == nil || r.file != old[0].file && r.config["date"] >= old[0].config["date"]:
-			latest[r.name] = set{r}
-		case r.file == old[0].file:
-			latest[r.name] = append(old, r)
-		}
-	}
-	out := make(set, 0, len(latest))
-	for _, lines := range latest {
-		out = append(out, lines.medians())
-	}
-	slices.SortFunc(out, func(a, b result) int { return cmp.Or(cmp.Compare(a.pkg, b.pkg), byQuantity(a.name, b.name)) })
-	return out
 }
 
 // byQuantity compares names in natural order: p=8 before p=64, 100B before 1KiB.
@@ -162,25 +137,6 @@ func quantity(s string) (value float64, length int) {
 	return value, length
 }
 
-// medians merges results of the same benchmark into one, with the median of each unit.
-func (s set) medians() result {
-	if len(s) == 1 {
-		return s[0]
-	}
-	all := map[string][]float64{}
-	for _, r := range s {
-		for unit, v := range r.values {
-			all[unit] = append(all[unit], v)
-		}
-	}
-	one := s[0]
-	one.values = map[string]float64{}
-	for unit, v := range all {
-		one.values[unit] = stats.Median(v)
-	}
-	return one
-}
-
 // find returns the result with the given name.
 func (s set) find(name string) (result, bool) {
 	for _, r := range s {
@@ -212,11 +168,13 @@ func (s set) families() (out []string) {
 	return out
 }
 
-// runs returns the first result of each file, which has the facts of that run.
+// runs returns the first line of each file that the results come from, which has the facts of that run.
 func (s set) runs() (out set) {
 	for _, r := range s {
-		if !slices.ContainsFunc(out, func(first result) bool { return first.file == r.file }) {
-			out = append(out, r)
+		for _, line := range r.lines {
+			if !slices.ContainsFunc(out, func(first result) bool { return first.file == line.file }) {
+				out = append(out, line)
+			}
 		}
 	}
 	return out
@@ -240,10 +198,13 @@ func part(name, key string) string {
 	return ""
 }
 
-// title returns the name without its family, plus the outcome if the run did not pass.
+// title returns the name without its family, plus the outcome if the run did not pass or missed a latency target.
 func (r *result) title() string {
 	if r.outcome != "" && r.outcome != "passed" {
 		return r.tail() + " (" + r.outcome + ")"
+	}
+	if missed := latencyMisses(*r); missed != "" {
+		return r.tail() + " (" + missed + ")"
 	}
 	return r.tail()
 }
@@ -273,12 +234,7 @@ func (s set) units() (out []string) {
 			delete(seen, u)
 		}
 	}
-	rest := make([]string, 0, len(seen))
-	for u := range seen {
-		rest = append(rest, u)
-	}
-	slices.Sort(rest)
-	return append(out, rest...)
+	return append(out, slices.Sorted(maps.Keys(seen))...)
 }
 
 // leading lists the units that come first in tables.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -47,48 +48,56 @@ func writeFiles(dir string, files map[string]string, errs io.Writer) error {
 
 // view is the model for both formats.
 type view struct {
-	CSS                     template.CSS
-	Tally                   string
-	Missed, Met, Unmeasured []targetCheck // of the specification
-	Answers                 []answer
-	Stretch                 []targetCheck
-	StretchNote             string
-	Warnings                []string
-	Sections                []section
-	Runs                    []origin
+	CSS             template.CSS
+	Tally, Machines string
+	Suites          []string
+	Galleries       []gallery
+	Targets         table
+	Stalls          table
+	Answers         []answer
+	Stretch         table
+	Warnings        []string
+	Sections        []section
+	Runs            []origin
 }
 
-// answer is the part of the report that answers one of a user's questions.
+// answer is the part of the report and of the manual's page that answers one of a user's questions.
 type answer struct {
 	Question, Note string
 	Parts          []answerPart
 }
 
 type answerPart struct {
-	Note      string
-	Table     table
-	Collapsed bool
+	Note, method string // method is a section of benchmark-method.md
+	Table        table
+	Collapsed    bool
+	rows         []tableRow
 }
 
 // answers compares the results with Kafka, and then with the hardware's limit.
-func answers(s set) []answer {
-	kafka, hardware := answer{Question: kafkaTitle, Note: kafkaNote}, answer{Question: hardwareTitle, Note: hardwareNote + "."}
-	for _, w := range durabilities {
-		kafka.add(w.title, w.note, comparisonHeadings, w.rows(s, oneReplica), false)
-	}
-	for _, w := range durabilities {
-		kafka.add("Three replicas: "+strings.ToLower(w.title), w.note, comparisonHeadings, w.rows(s, threeReplicas), true)
-	}
+func answers(s, volume set) (kafka, hardware answer) {
+	kafka, hardware = answer{Question: kafkaTitle, Note: kafkaNote}, answer{Question: hardwareTitle, Note: hardwareNote}
+	kafka.compare(s, "")
+	kafka.compare(volume, " on a simulated cloud volume")
 	rows, note := scenarioRows(s)
-	kafka.add(scenariosTitle, note+".", scenarioHeadings, rows, false)
-	kafka.add("Failover", failoverNote+".", failoverHeadings, failoverRows(s), false)
-	hardware.add("Beside bare programs", "", hardwareHeadings, hardwareRows(s), false)
-	return slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
+	kafka.add(scenariosTitle, note, "scenarios", scenarioHeadings, rows, false)
+	kafka.add("Failover", failoverNote, "failover", failoverHeadings, failoverRows(s), false)
+	hardware.add("Beside bare programs", "The engine runs without a network", "storage", hardwareHeadings, hardwareRows(s), false)
+	return kafka, hardware
 }
 
-func (a *answer) add(title, note string, headings []string, rows []tableRow, collapsed bool) {
+// compare adds a part for each deployment and durability. Only the simplest deployment is open at first.
+func (a *answer) compare(s set, place string) {
+	for i, d := range deployments {
+		for _, w := range durabilities {
+			a.add(d.title+place+": "+w.title, w.note, d.method, comparisonHeadings, w.rows(s, d.loads), i > 0 || place != "")
+		}
+	}
+}
+
+func (a *answer) add(title, note, method string, headings []string, rows []tableRow, collapsed bool) {
 	if len(rows) > 0 {
-		a.Parts = append(a.Parts, answerPart{note, tableOf(title, headings, rows), collapsed})
+		a.Parts = append(a.Parts, answerPart{note, method, tableOf(title, headings, rows), collapsed, rows})
 	}
 }
 
@@ -116,13 +125,21 @@ type chart struct {
 	SVG         template.HTML // escaped by plot.svg
 }
 
+// suiteName finds the suite in the name of a recorded or a saved run.
+var suiteName = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d-)?([^-.]*)`)
+
 func newView(s set) view {
 	required, stretch := checkTargets(s)
-	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(required, stretch), Answers: answers(s), Stretch: stretch,
-		StretchNote: tally(nil, stretch) + " " + stretchNote, Warnings: s.warnings()}
-	v.Missed, v.Met = withVerdict(required, targetMissed), withVerdict(required, targetMet)
-	v.Unmeasured = withVerdict(required, notMeasured)
+	required = attempted(required)
+	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(required, stretch), Galleries: galleries(s, required),
+		Targets: tableOf("All targets", targetHeadings, targetRows(required)), Stalls: tableOf(stallNote, stallHeadings, stallRows(s)),
+		Stretch: tableOf(stretchNote, targetHeadings, targetRows(stretch)), Warnings: s.warnings(), Machines: machines(s)}
+	kafka, hardware := answers(s, nil)
+	v.Answers = slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
 	for _, r := range s.runs() {
+		if suite := suiteName.FindStringSubmatch(r.file)[1]; !slices.Contains(v.Suites, suite) {
+			v.Suites = append(v.Suites, suite)
+		}
 		one := origin{File: r.file}
 		for _, k := range configKeys {
 			if c := r.config[k]; c != "" {
@@ -161,7 +178,8 @@ func (g *group) plots() (all []plot) {
 				if better := part(r.name, "better"); better != "" {
 					name += " (" + better + " is better)"
 				}
-				p.bars = append(p.bars, bar{name, v, r.values[unit+":min"], r.values[unit+":max"]})
+				lo, hi := r.span(unit)
+				p.bars = append(p.bars, bar{label: name, value: v, lo: lo, hi: hi})
 			}
 		}
 		all = append(all, p)
@@ -202,18 +220,19 @@ func allFigures(s set) table {
 }
 
 func (v *view) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "# Benchmarks\n\n%s\n", v.Tally)
-	tableOf("", targetHeadings, targetRows(slices.Concat(v.Missed, v.Met, v.Unmeasured))).markdown(b)
+	fmt.Fprintf(b, "# Benchmarks\n\nMeasured on %s. %s\n", v.Machines, v.Tally)
+	v.Targets.markdown(b)
+	v.Stalls.markdown(b)
 	for _, a := range v.Answers {
 		fmt.Fprintf(b, "\n## %s\n\n%s\n", a.Question, a.Note)
 		for _, p := range a.Parts {
-			fmt.Fprintf(b, "\n### %s\n\n%s\n", p.Table.Title, p.Note)
+			fmt.Fprintf(b, "\n### %s\n\n%s.\n", p.Table.Title, p.Note)
 			p.Table.markdown(b)
 		}
 	}
-	if len(v.Stretch) > 0 {
-		fmt.Fprintf(b, "\n## Stretch goals\n\n%s\n", v.StretchNote)
-		tableOf("", targetHeadings, targetRows(v.Stretch)).markdown(b)
+	if len(v.Stretch.Rows) > 0 {
+		fmt.Fprintf(b, "\n## Stretch goals\n\n%s\n", stretchNote)
+		v.Stretch.markdown(b)
 	}
 	b.WriteString("\n## All results\n")
 	for _, s := range v.Sections {

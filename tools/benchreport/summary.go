@@ -44,8 +44,12 @@ func writeSummary(s set, width int, out io.Writer) error {
 		return err
 	}
 	required, stretch := checkTargets(s)
-	required = slices.DeleteFunc(required, func(c targetCheck) bool { return c.from.file == "" }) // those of other suites
+	required = attempted(required)
+	text.WriteString(tableOf(stallNote, stallHeadings, stallRows(s)).render(width))
 	text.WriteString(renderTargets("Targets", required, width) + renderTargets("Stretch goals", stretch, width))
+	if len(required) > 0 {
+		text.WriteString("\n" + columns.Wrap("", "Measured on "+machines(s)+".", width))
+	}
 	_, err := io.WriteString(out, text.String()+"\n"+columns.Wrap("", tally(required, stretch), width))
 	return err
 }
@@ -66,19 +70,19 @@ func (s set) warnings() (all []string) {
 	return all
 }
 
-// renderTargets lists targets below their loads.
-func renderTargets(title string, checks []targetCheck, width int) string {
-	if len(checks) == 0 {
-		return ""
-	}
-	t := columns.Table{Header: []string{title, "result", "target", ""}}
-	for i, c := range checks {
-		if i == 0 || c.Load != checks[i-1].Load {
-			t.Add(c.Load)
+// renderTargets renders a table of targets for each load.
+func renderTargets(kind string, checks []targetCheck, width int) (text string) {
+	for _, load := range byLoad(checks) {
+		t := table{Title: kind + " for " + load[0].Load, Header: []string{"", "median", "range", "target", ""}}
+		for _, c := range load {
+			t.Rows = append(t.Rows, []string{c.What, c.Result, c.Range, c.Limit, c.Verdict})
+			if c.Bare != "" && c.Verdict != targetMet {
+				t.Rows = append(t.Rows, []string{"… of a bare server", c.Bare})
+			}
 		}
-		t.Add("  "+c.What, c.Result, c.Limit, c.Verdict)
+		text += t.render(width)
 	}
-	return "\n" + t.Render(width)
+	return text
 }
 
 func (t table) render(width int) string {

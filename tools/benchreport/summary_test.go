@@ -21,7 +21,7 @@ func summaryOf(t *testing.T, file string, width int) (set, string) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	if err := writeSummary(s.newest(), width, &out); err != nil {
+	if err := writeSummary(s.pooled(), width, &out); err != nil {
 		t.Fatal(err)
 	}
 	golden.Fits(t, file, out.String(), width)
@@ -57,7 +57,7 @@ func TestStorageSummaryIsOneScreen(t *testing.T) {
 	wantAll(t, got, append(strings.SplitN(sample, "\n", 3)[:2], "1.24 ±26%  faster", "1.16 ±23%  no clear gain", "less memory")...)
 
 	s[0].config["filesystem"] = "tmpfs on /tmp"
-	wantAll(t, strings.Join(s.warnings(), "\n"), "measures memory (tmpfs)")
+	wantAll(t, strings.Join(s[:1].pooled().warnings(), "\n"), "measures memory (tmpfs)")
 }
 
 // A suite's redirected output has its summary too, and benchstat must still read it.

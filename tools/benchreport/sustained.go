@@ -22,9 +22,11 @@ var (
 		{"history-1MB", "1 MB batches after other loads"}, {"history-64KB", "64 KB batches after other loads"},
 		{"history-stock", "Default batches after other loads"}, {"history-1KB", "1 KB batches after other loads"},
 		{"replicated-rate", "Three replicas at 500 records/s"}, {"replicated-bulk", "Three replicas at full speed"},
+		{"replicated-sustained", "Three replicas at full speed"},
 	}
 	sustainedMeasures = []labelled{
-		{"produce-MB_s", "throughput"}, {"synced-MB_s", "throughput to disk"}, {"consume-MB_s", "read throughput"},
+		{"produce-MB_s", "throughput"}, {"burst-MB_s", "throughput"}, {"sustained-MB_s", "throughput"},
+		{"synced-MB_s", "throughput to disk"}, {"consume-MB_s", "read throughput"},
 		{"disk-written-B_B", "disk writes per byte"},
 		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"}, {"retained-ratio", "throughput relative to no consumers"},
 		{"disk-read-MB", "read from disk"}, {"small-p50-us", "small producer p50"},
@@ -43,6 +45,14 @@ func label(list []labelled, r result, key string) (place int, title string) {
 	if i := slices.IndexFunc(list, func(l labelled) bool { return l.name == name }); i >= 0 {
 		return i, list[i].title
 	}
+	if plain, ok := strings.CutSuffix(name, "-tls"); ok {
+		place, title = label(list, result{name: key + "=" + plain}, key)
+		return place, title + ", TLS"
+	}
+	if burst, ok := strings.CutPrefix(name, "sustained-"); ok { // the same load, whose measure says that it is sustained
+		place, title = label(list, result{name: key + "=" + burst}, key)
+		return place, title + ", without a pause"
+	}
 	return len(list), name
 }
 
@@ -50,9 +60,20 @@ func label(list []labelled, r result, key string) (place int, title string) {
 func measureTitle(r result) string {
 	place, title := label(sustainedMeasures, r, "measure")
 	if i := strings.LastIndex(title, "-"); place == len(sustainedMeasures) && i > 0 {
-		return strings.ReplaceAll(title[:i], "-", " ")
+		title = strings.ReplaceAll(title[:i], "-", " ")
 	}
-	return title
+	return title + r.extent() + r.setupNote()
+}
+
+// extent says whether the throughput of a bulk load is that of a burst or is sustained. It is "" for other results.
+func (r *result) extent() string {
+	switch part(r.name, "measure") {
+	case "sustained-MB_s":
+		return " (sustained)"
+	case "burst-MB_s", "synced-MB_s":
+		return " (burst)"
+	}
+	return ""
 }
 
 // sustainedOrder sorts the results of bench/peers into table order, and returns them.

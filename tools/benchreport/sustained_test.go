@@ -20,19 +20,19 @@ func TestSustainedTargets(t *testing.T) {
 		bench+"history-64KB"+history+"80 streambus 100 peer 0.8 x-peer",
 		bench+"history-1KB"+history+"90 streambus 100 peer 0.9 x-peer")
 	for _, text := range []string{pageOf(t, dir), reportOf(t, file)} {
-		wantAll(t, text, "meets 0 of 2 measured targets of its specification", "3 of 8 stretch goals",
-			"| not yet | 1 MB batches | throughput to disk | 0.8× Kafka's | ≥ 1.2× |",
-			"| met | 1 MB batches | throughput to disk | 0.89× the device's | ≥ 0.85× |",
-			"| not yet | 200 MB/s over 200 partitions | p99 | overloaded |",
-			"| MISSED | 10,000 records/s of 10 KiB | end-to-end p95 | 30 ms | < 20 ms |",
-			"| not yet | 1 MB batches after other loads | throughput | 1.3× a new broker's | 1 ± 0.15× |")
+		wantAll(t, text, "meets 0 of 2 measured performance targets", "3 of 8 stretch goals",
+			"| not yet | 1 MB batches: throughput to disk (burst) | 0.8× Kafka's | ≥ 1.2× |",
+			"| met | 1 MB batches: throughput to disk (burst) | 0.89× the device's | ≥ 0.85× |",
+			"| not yet | 200 MB/s over 200 partitions: p99 | overloaded |",
+			"| MISSED | 10,000 records/s of 10 KiB: end-to-end p95 | 30 ms | < 20 ms |",
+			"| not yet | 1 MB batches after other loads: throughput (burst) | 1.3× a new broker's | 1 ± 0.15× |")
 	}
 }
 
 func TestAnOverloadedPeerGivesNoRatio(t *testing.T) {
 	file := record(t, t.TempDir(), "p.txt", "2026-01-01T00:00:00Z",
 		sustainedBench+"steady-wide/measure=e2e-p99-us/better=less/peer=kafka 3 900000 streambus +Inf peer 0 x-peer")
-	wantAll(t, reportOf(t, file), "| met | 200 MB/s over 200 partitions | p99 | 900 ms; the peer is overloaded |")
+	wantAll(t, reportOf(t, file), "| met | 200 MB/s over 200 partitions: p99 | 900 ms; the peer is overloaded |")
 }
 
 func TestATargetIsJudgedOnceOnItsWorstLongRun(t *testing.T) {
@@ -41,17 +41,17 @@ func TestATargetIsJudgedOnceOnItsWorstLongRun(t *testing.T) {
 		peers = sustainedBench + "rate-10KiB/measure=e2e-p50-us/better=less/peer=kafka 3 6550 streambus"
 	)
 	for _, c := range []struct{ lines, verdict, result string }{
-		{"BenchmarkE2E_Latency/durability=fsync/record=10KiB/rate=10000/partitions=4-2 5 2690 p50-us", notMeasured, ""},
+		{"BenchmarkE2E_Latency/durability=fsync/record=10KiB/rate=10000/partitions=4-2 5 2690 p50-us", "", ""},
 		{own + "2690 p50-us 29 run-s", notMeasured, "run too short"},
 		{own + "2690 p50-us 30 run-s", targetMet, "2.69 ms"},
+		{own + "2690 p50-us 30 run-s\n# round: 1s\n" + strings.Replace(peers, "KiB", "KiB-tls", 1), targetMet, "2.69 ms"},
 		{own + "5000 p50-us 30 run-s", targetMissed, "5 ms"},
 		{own + "2690 p50-us 30 run-s\n# round: 1s\n" + peers, targetMissed, "6.55 ms"},
 		{own + "2690 p50-us 30 run-s\n# round: 500ms\n" + peers, targetMet, "2.69 ms"},
 	} {
-		dir := t.TempDir()
-		record(t, dir, "r.txt", "2026-01-01T00:00:00Z", c.lines)
-		const row = " | 10,000 records/s of 10 KiB | end-to-end p50 | "
-		if page := pageOf(t, dir); strings.Count(page, row) != 1 || !strings.Contains(page, "| "+c.verdict+row+c.result+" |") {
+		page := reportOf(t, record(t, t.TempDir(), "r.txt", "2026-01-01T00:00:00Z", c.lines))
+		const row = " | 10,000 records/s of 10 KiB: end-to-end p50 | "
+		if shown := strings.Contains(page, "| "+c.verdict+row+c.result+" |"); strings.Count(page, row) != min(len(c.verdict), 1) || shown != (c.verdict != "") {
 			t.Errorf("%s: want one row with %q and %q:\n%s", c.lines, c.verdict, c.result, page)
 		}
 	}

@@ -2,29 +2,33 @@ package main
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 	"time"
 )
 
 // sizes are the record sizes that have targets.
 var sizes = []labelled{{"100B", "100 B"}, {"1KiB", "1 KiB"}, {"10KiB", "10 KiB"}}
 
-// targetRun is the shortest run on which a target of the specification is judged. A shorter one misses checkpoints and
-// the writeback of dirty pages.
-const targetRun = 30 * time.Second
+// latencyLimits are the targets for the percentiles, in µs.
+var latencyLimits = []float64{5_000, 20_000, 50_000, 100_000}
 
-// targets has the specification's targets, and then the stretch goals. SIZE stands for each record size.
-var targets = []target{
-	atRate("end-to-end p50", "p50-us", 5_000, "e2e-p50-us"),
-	atRate("end-to-end p95", "p95-us", 20_000, "e2e-p95-us"),
-	atRate("end-to-end p99", "p99-us", 50_000, "e2e-p99-us"),
-	atRate("end-to-end p99.9", "p99.9-us", 100_000, "e2e-p99.9-us"),
-	atRate("broker CPU", "cores", 1, "cores-cores"),
-	specified("10,000 records/s of SIZE: broker peak memory", "rate=10000/record=SIZE", "peak-RSS-MB", below, 500),
-	specified("SIZE records: one producer", "produce/record=SIZE", "records/s", above, 10_000),
-	specified("SIZE records: one consumer", "consume/record=SIZE", "records/s", above, 10_000),
-	specified("SIZE records: produce network overhead", "produce/record=SIZE", "overhead-%", below, 10),
-	specified("SIZE records: consume network overhead", "consume/record=SIZE", "overhead-%", below, 10),
-	specified("Three replicas: throughput", "replicas=3/record=100B", "records/s", above, 100_000),
+// targets has the performance targets, and then the stretch goals. SIZE stands for each record size.
+var targets = slices.Concat(
+	latencyTargets("", "", "rate-SIZE"), latencyTargets(", TLS", "/security=tls", "rate-SIZE-tls"),
+	latencyTargets(", three replicas, TLS", "/security=tls/replicas=3", ""), otherTargets)
+
+var otherTargets = []target{
+	atRate("", "", "rate-SIZE", "broker CPU", "cores", 1, "cores-cores"),
+	required("10,000 records/s of SIZE: broker peak memory", "rate=10000/record=SIZE", "peak-RSS-MB", below, 500),
+	required("SIZE records: one producer", "produce/record=SIZE", "records/s", above, 10_000),
+	required("SIZE records: one consumer", "consume/record=SIZE", "records/s", above, 10_000),
+	required("SIZE records: produce network overhead", "produce/record=SIZE", "overhead-%", below, 10),
+	required("SIZE records: consume network overhead", "consume/record=SIZE", "overhead-%", below, 10),
+	required("Three replicas: throughput", "replicas=3/record=100B", "records/s", above, 100_000),
+	required("Three replicas: throughput with TLS", "replicas=3/record=100B/security=tls", "records/s", above, 100_000),
+	required("1 KiB records: one producer with TLS", "produce/record=1KiB/security=tls", "records/s", above, 10_000),
+	required("1 KiB records: one consumer with TLS", "consume/record=1KiB/security=tls", "records/s", above, 10_000),
 
 	goal("200 queue workers: share of the ideal rate", "Share_Workers/broker=streambus", "%-of-ideal", above, 90),
 	goal("Tiered reads: ratio to a bare S3 client", "Tier_Read/partitions=50/latency=30ms", "x-baseline", above, 0.7),
@@ -40,13 +44,13 @@ var targets = []target{
 	sustained("1MB", "synced-MB_s", atLeast, 1.2, "kafka"),
 	sustained("1MB", "disk-written-B_B", atMost, 1.1, ""),
 	sustained("1MB", "CPU-s_GB", atMost, 0.45, "kafka"),
-	sustained("64KB", "produce-MB_s", atLeast, 0.7, "kafka"),
+	sustained("64KB", "burst-MB_s", atLeast, 0.7, "kafka"),
 	sustained("64KB", "synced-MB_s", atLeast, 0.65, "device"),
 	sustained("64KB", "ack-p99-us", atMost, 1, "kafka"),
 	sustained("tail", "retained-ratio", atLeast, 0.9, ""),
 	sustained("tail", "disk-read-MB", atMost, 1, ""), // no record reads; the file system may read some metadata
 	sustained("mixed", "small-p99-us", atMost, 1, "baseline"),
-	sustained("stock", "produce-MB_s", atLeast, 0.85, "kafka"),
+	sustained("stock", "burst-MB_s", atLeast, 0.85, "kafka"),
 	sustained("stock", "disk-written-B_B", atMost, 1.15, ""),
 	sustained("stock", "ack-p99-us", atMost, 1.5, "kafka"),
 	sustained("stock", "small-p50-us", atMost, 1.7, "kafka"),
@@ -61,10 +65,10 @@ var targets = []target{
 	sustained("memory", "RSS-loaded-MB", atMost, 350, ""),
 	sustained("memory", "RSS-idle-MB", atMost, 150, ""),
 	// A new broker must not be slower either.
-	sustained("history-1MB", "produce-MB_s", nearOne, 0.15, "new"),
-	sustained("history-64KB", "produce-MB_s", nearOne, 0.15, "new"),
-	sustained("history-stock", "produce-MB_s", nearOne, 0.15, "new"),
-	sustained("history-1KB", "produce-MB_s", nearOne, 0.15, "new"),
+	sustained("history-1MB", "burst-MB_s", nearOne, 0.15, "new"),
+	sustained("history-64KB", "burst-MB_s", nearOne, 0.15, "new"),
+	sustained("history-stock", "burst-MB_s", nearOne, 0.15, "new"),
+	sustained("history-1KB", "burst-MB_s", nearOne, 0.15, "new"),
 }
 
 // target is a limit on one figure.
@@ -73,9 +77,10 @@ type target struct {
 	figures  map[string]string // the figure's unit, by a path.Match pattern of the benchmarks that measure it
 	bound    bound
 	limit    float64
-	unit     string // of the limit
-	whose    string // if the figure is a ratio to a peer, as in "Kafka's"
-	required bool   // by the specification
+	unit     string        // of the limit
+	whose    string        // if the figure is a ratio to a peer, as in "Kafka's"
+	required bool          // a performance target, and not a stretch goal
+	run      time.Duration // the shortest round on which it is judged
 }
 
 // bound says on which side of its limit a figure must be.
@@ -91,23 +96,36 @@ func goal(what, bench, unit string, b bound, limit float64) target {
 	return target{what: what, figures: map[string]string{bench: unit}, bound: b, limit: limit, unit: unit}
 }
 
-// specified returns a target for a load of `make benchmark-targets`.
-func specified(what, load, unit string, b bound, limit float64) target {
+// required returns a target for a load of `make benchmark-targets`.
+func required(what, load, unit string, b bound, limit float64) target {
 	t := goal(what, "Targets/"+load, unit, b, limit)
-	t.required = true
+	t.required, t.run = true, 10*time.Second
+	switch {
+	case strings.HasPrefix(load, "rate="): // a shorter run misses checkpoints and the writeback of dirty pages
+		t.run = 30 * time.Second
+	case strings.HasPrefix(load, "consume"):
+		t.run = 5 * time.Second
+	}
 	return t
 }
 
-// atRate returns a target for the load at a fixed rate, which the comparison with Kafka runs too.
-func atRate(metric, unit string, limit float64, measure string) target {
-	t := specified("10,000 records/s of SIZE: "+metric, "rate=10000/record=SIZE", unit, below, limit)
-	t.figures["Sustained/load=rate-SIZE/measure="+measure+"/*/*"] = "streambus"
+// atRate returns a target for a deployment under the fixed rate. peerLoad is that load in the comparison with Kafka.
+func atRate(title, suffix, peerLoad, metric, unit string, limit float64, measure string) target {
+	t := required("10,000 records/s of SIZE"+title+": "+metric, "rate=10000/record=SIZE"+suffix, unit, below, limit)
+	t.figures["Sustained/load="+peerLoad+"/measure="+measure+"/*/*"] = "streambus"
 	return t
+}
+
+func latencyTargets(title, suffix, peerLoad string) (all []target) {
+	for i, p := range percentiles {
+		all = append(all, atRate(title, suffix, peerLoad, "end-to-end "+p, p+"-us", latencyLimits[i], "e2e-"+p+"-us"))
+	}
+	return all
 }
 
 // flushedAppends returns the goal for a load of the storage suite.
 func flushedAppends(what, load string) target {
-	return goal("Flushed appends / bare group commit: "+what, "Storage_Write/durability=fsync/"+load, "x-bare-group", above, 0.7)
+	return goal("Flushed bursts / bare log: "+what, writes+load, "x-bare-group", above, 0.7)
 }
 
 // sustained returns a goal for a load of bench/peers: for the ratio to a peer or, without one, for StreamBus's own figure.

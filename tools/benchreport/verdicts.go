@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"path"
@@ -13,18 +12,25 @@ import (
 	"github.com/streambus/streambus/internal/humanize"
 )
 
-// The verdicts on a target. Only a miss of the specification is in capitals.
+// The verdicts on a target. A target is met only if every round meets it, and missed if their median misses it. Only a
+// miss of a performance target is in capitals.
 const (
-	targetMissed = "MISSED"
-	goalMissed   = "not yet"
-	targetMet    = "met"
-	notMeasured  = "not measured"
+	targetMissed    = "MISSED"
+	sometimesMissed = "MISSED at times"
+	goalMissed      = "not yet"
+	sometimesMet    = "not always"
+	targetMet       = "met"
+	notMeasured     = "not measured"
 )
+
+// measured lists the verdicts of measured targets, the worst first.
+var measured = []string{targetMissed, goalMissed, sometimesMissed, sometimesMet, targetMet}
 
 // targetCheck is a result beside its target, both formatted.
 type targetCheck struct {
-	from                               result
-	Verdict, Load, What, Result, Limit string
+	from                                            result
+	bar                                             bar // the factor by which the result is better than the target
+	Verdict, Load, What, Result, Range, Bare, Limit string
 }
 
 // excess returns how far a figure is beyond the limit, and whether it meets the target.
@@ -49,51 +55,84 @@ func (r *result) runTime() time.Duration {
 	return time.Duration(r.values["run-s"] * float64(time.Second))
 }
 
-// figure returns the target's figure, if the result has it.
-func (t *target) figure(r result, size labelled) (v float64, ok bool) {
+// unitIn returns the unit of the target's figure, or "" if the result does not have it.
+func (t *target) unitIn(r result, size labelled) string {
+	name, _, _ := strings.Cut(r.name, otherRun)
 	for pattern, unit := range t.figures {
-		if match, _ := path.Match(strings.ReplaceAll(pattern, "SIZE", size.name), r.name); match { // the patterns are valid
-			v, ok = r.values[unit]
+		match, _ := path.Match(strings.ReplaceAll(pattern, "SIZE", size.name), name) // the patterns are valid
+		if _, ok := r.values[unit]; ok && match {
+			return unit
 		}
 	}
-	if math.IsInf(r.values["streambus"], 1) { // overloaded, even if the peer is too
-		v = math.Inf(1)
-	}
-	return v, ok
+	return ""
 }
 
-// check judges the target for a record size. If several suites have run its load, the worst figure counts, so that no
-// table contradicts a met target.
+// check judges the target for a record size. If its load has run in several suites or setups, the worst result counts,
+// so that no table contradicts a met target.
 func (t *target) check(s set, size labelled) targetCheck {
-	c, worst := targetCheck{Verdict: notMeasured, Limit: string(t.bound) + " " + withUnit(t.limit, t.unit)}, math.Inf(-1)
-	c.Load, c.What, _ = strings.Cut(strings.ReplaceAll(t.what, "SIZE", size.title), ": ")
+	blank := targetCheck{Verdict: notMeasured, Limit: string(t.bound) + " " + withUnit(t.limit, t.unit)}
+	blank.Load, blank.What, _ = strings.Cut(strings.ReplaceAll(t.what, "SIZE", size.title), ": ")
 	if t.whose != "" {
-		c.Limit += "×"
+		blank.Limit += "×"
 	}
+	c, worstRank, worstBy := blank, len(measured), 0.0
 	for _, r := range s {
-		v, ok := t.figure(r, size)
-		by, met := t.excess(v)
-		switch {
-		case !ok:
-		case t.required && r.runTime() < targetRun:
+		switch unit := t.unitIn(r, size); {
+		case unit == "":
+		case r.runTime() < t.run:
 			if c.Verdict == notMeasured {
 				c.from, c.Result = r, "run too short"
 			}
-		case by > worst:
-			worst, c.from, c.Result, c.Verdict = by, r, t.format(r, v), t.verdict(met)
+		default:
+			one, by := t.judge(blank, s, r, unit)
+			if rank := slices.Index(measured, one.Verdict); rank < worstRank || (rank == worstRank && by > worstBy) {
+				c, worstRank, worstBy = one, rank, by
+			}
 		}
 	}
 	return c
 }
 
-func (t *target) verdict(met bool) string {
-	switch {
-	case met:
-		return targetMet
-	case t.required:
-		return targetMissed
+// judge completes c from the rounds of one result. It also returns the excess of their median.
+func (t *target) judge(c targetCheck, s set, r result, unit string) (_ targetCheck, by float64) {
+	v := r.values[unit]
+	lo, hi := r.span(unit)
+	if math.IsInf(r.values["streambus"], 1) { // overloaded, even if the peer is too
+		v = math.Inf(1)
 	}
-	return goalMissed
+	by, met := t.excess(v)
+	_, lowestMet := t.excess(lo)
+	_, highestMet := t.excess(hi)
+	switch {
+	case met && lowestMet && highestMet:
+		c.Verdict = targetMet
+	case met && t.required:
+		c.Verdict = sometimesMissed
+	case met:
+		c.Verdict = sometimesMet
+	case t.required:
+		c.Verdict = targetMissed
+	default:
+		c.Verdict = goalMissed
+	}
+
+	c.from, c.Result = r, t.format(r, v)
+	if cell(lo, t.unit) != cell(hi, t.unit) {
+		c.Range = cell(lo, t.unit) + "–" + cell(hi, t.unit)
+	}
+	if _, ok := r.values["sink-"+unit]; ok && timeUnit.MatchString(unit) {
+		c.Bare = r.format("sink-" + unit)
+	} else if bare, ok := s.find(strings.Replace(r.name, "/peer="+part(r.name, "peer"), "/peer=bare-server", 1)); ok && unit == "streambus" {
+		c.Bare = bare.format("peer")
+	}
+	c.bar = bar{c.What + " " + c.Limit, t.limit / v, t.limit / lo, t.limit / hi, c.Result, colours[c.Verdict]}
+	if t.bound == above {
+		c.bar.value, c.bar.lo, c.bar.hi, c.bar.text = v/t.limit, lo/t.limit, hi/t.limit, cell(v, t.unit)
+	}
+	if c.Range != "" {
+		c.bar.label += " (" + c.Range + ")"
+	}
+	return c, by
 }
 
 func (t *target) format(r result, v float64) string {
@@ -108,11 +147,10 @@ func (t *target) format(r result, v float64) string {
 	return humanize.Number(v) + "× " + t.whose
 }
 
-// checkTargets returns all of the specification's targets, and the stretch goals that the results measure, the missed ones
-// first.
+// checkTargets returns all performance targets, and the stretch goals that the results measure.
 func checkTargets(s set) (required, stretch []targetCheck) {
-	for i, size := range sizes {
-		for _, t := range targets {
+	for _, t := range targets {
+		for i, size := range sizes {
 			switch {
 			case i > 0 && !strings.Contains(t.what, "SIZE"):
 			case t.required:
@@ -122,7 +160,24 @@ func checkTargets(s set) (required, stretch []targetCheck) {
 			}
 		}
 	}
-	return withVerdict(required, targetMissed, targetMet, notMeasured), withVerdict(stretch, goalMissed, targetMet)
+	return required, withVerdict(stretch, measured...)
+}
+
+// byLoad groups checks by their load.
+func byLoad(checks []targetCheck) (loads [][]targetCheck) {
+	for _, c := range checks {
+		i := slices.IndexFunc(loads, func(l []targetCheck) bool { return l[0].Load == c.Load })
+		if i < 0 {
+			i, loads = len(loads), append(loads, nil)
+		}
+		loads[i] = append(loads[i], c)
+	}
+	return loads
+}
+
+// attempted leaves out the targets whose loads have not run.
+func attempted(all []targetCheck) []targetCheck {
+	return slices.DeleteFunc(all, func(c targetCheck) bool { return c.from.file == "" })
 }
 
 // withVerdict returns the checks that have one of the verdicts, in that order.
@@ -133,42 +188,50 @@ func withVerdict(all []targetCheck, verdicts ...string) (out []targetCheck) {
 	return out
 }
 
-// tally says how many targets and goals are met.
-func tally(required, stretch []targetCheck) string {
-	var parts, sentences []string
-	add := func(checks []targetCheck, what string) {
-		if len(checks) > 0 {
-			parts = append(parts, fmt.Sprintf("%d of %d %s", len(withVerdict(checks, targetMet)), len(checks), what))
-		}
-	}
-	add(withVerdict(required, targetMissed, targetMet), "measured targets of its specification")
-	add(stretch, "stretch goals")
-	if len(parts) > 0 {
-		sentences = append(sentences, "StreamBus meets "+strings.Join(parts, ", and ")+".")
-	}
-	if n := len(withVerdict(required, notMeasured)); n > 0 {
-		sentences = append(sentences, fmt.Sprintf("There is no run of at least %g s for %s.", targetRun.Seconds(), counted(strconv.Itoa(n), "targets")))
-	}
-	return cmp.Or(strings.Join(sentences, " "), "These benchmarks have no targets; make benchmark-targets judges the specification's.")
+// share says how many of the checks are met.
+func share(checks []targetCheck, what string) string {
+	return fmt.Sprintf("%d of %d %s", len(withVerdict(checks, targetMet)), len(checks), what)
 }
 
-var targetHeadings = []string{"", "Load", "Metric", "Result", "Target"}
+// tally says how many targets and goals are met.
+func tally(required, stretch []targetCheck) string {
+	var sentences []string
+	add := func(checks []targetCheck, format string, arg any) {
+		if len(checks) > 0 {
+			sentences = append(sentences, fmt.Sprintf(format, arg))
+		}
+	}
+	judged, sometimes := withVerdict(required, measured...), withVerdict(required, sometimesMissed)
+	add(judged, "StreamBus meets %s in every round.", share(judged, "measured performance targets"))
+	add(sometimes, "It meets %d more in the median, but misses them at times.", len(sometimes))
+	add(stretch, "StreamBus meets %s.", share(stretch, "stretch goals"))
+	short := withVerdict(required, notMeasured)
+	add(short, "There is no run that is long enough for %s.", counted(strconv.Itoa(len(short)), "targets"))
+	return strings.Join(sentences, " ")
+}
+
+var targetHeadings = []string{"", "Metric", "Median", "Target", "Range (rounds)"}
 
 func targetRows(checks []targetCheck) (rows []tableRow) {
 	for _, c := range checks {
-		rows = append(rows, tableRow{c.from, []string{c.Verdict, c.Load, c.What, c.Result, c.Limit}})
+		if c.Bare != "" {
+			c.Limit += " (bare server: " + c.Bare + ")"
+		}
+		rounds := strings.TrimSpace(fmt.Sprintf("%s (%d)", c.Range, c.from.rounds))
+		rows = append(rows, tableRow{from: c.from, cells: []string{c.Verdict, c.Load + ": " + c.What, c.Result, c.Limit, rounds}})
 	}
 	return rows
 }
 
-// specification writes the missed targets, and the others collapsed.
-func (d *doc) specification(required []targetCheck) {
+// targets writes the missed targets, and the others collapsed.
+func (d *doc) targets(required []targetCheck) {
 	d.section("Are the targets met?", tally(required, nil)+" The targets apply to the local disk "+method("targets")+".")
-	d.table(targetHeadings, targetRows(withVerdict(required, targetMissed)))
-	for _, verdict := range []string{targetMet, notMeasured} {
-		if rows := targetRows(withVerdict(required, verdict)); len(rows) > 0 {
-			d.collapsed("The targets that are "+verdict, func() { d.table(targetHeadings, rows) })
-		}
+	d.table(targetHeadings, targetRows(withVerdict(required, targetMissed, sometimesMissed)))
+	if rows := targetRows(withVerdict(required, targetMet)); len(rows) > 0 {
+		d.collapsed("The targets that are met", func() { d.table(targetHeadings, rows) })
+	}
+	if rows := stallRows(d.results); len(rows) > 0 {
+		d.collapsed(stallNote, func() { d.table(stallHeadings, rows) })
 	}
 }
 
@@ -179,5 +242,5 @@ func (d *doc) stretchGoals(stretch []targetCheck) {
 	}
 }
 
-const stretchNote = "They go beyond the specification, and are judged on the rounds of their suites. " +
+const stretchNote = "They go beyond the performance targets, and are judged on the rounds of their suites. " +
 	"Kafka has its defaults, and does not flush. " + ratioNote
