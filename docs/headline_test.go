@@ -34,7 +34,7 @@ grep -F '"name": "spike"' loadscript-results/*/results.json || { cat spike.log; 
 // headlineMake runs one short case of the storage suite.
 const headlineMake = `
 export BENCH='Storage_Read/hot/batch=1KiB' BENCHTIME=5ms COUNT=1 FILL=0 RESULTS=$PWD/latest
-(cd "$REPO" && make benchmark-storage) | tee storage.log
+(cd "$REPO" && make benchmark-storage) 2>&1 | tee storage.log
 grep -F '[1/1] Read hot' storage.log
 grep 'read of the newest record' storage.log
 `
