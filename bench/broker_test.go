@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"testing"
@@ -9,11 +8,10 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var gib = flag.Int("gib", 1, "GiB stored before BenchmarkBroker_Start and produced by BenchmarkBroker_Burst")
+var gib = flag.Int("gib", 1, "GiB stored before BenchmarkBroker_Start")
 
 // BenchmarkBroker_Idle measures the memory and CPU use of a broker with partitions but no clients. It has no baseline.
 func BenchmarkBroker_Idle(b *testing.B) {
@@ -54,39 +52,10 @@ func BenchmarkBroker_Start(b *testing.B) {
 	})
 }
 
-// BenchmarkBroker_Burst produces -gib GiB to a new broker at full speed, over 16 connections with five 64 KiB batches
-// in flight each. It compares 16 commit log files with the default of 4.
-func BenchmarkBroker_Burst(b *testing.B) {
-	const files = 16
-	b.Run(fmt.Sprintf("files=%d/GiB=%d", files, *gib), func(b *testing.B) {
-		s := bare.Samples{}
-		for b.Loop() {
-			x, y := burst(b, fmt.Sprint("commit.log.files=", files)), burst(b)
-			s.Add("MB/s", x.MBPerSecond())
-			s.Add("CPU-s/GB", x.CPUPerGB())
-			benchrun.Baseline{Name: "default"}.Compare(s, &x, &y)
-			s.Quantiles("", &x.Latency)
-			s.Quantiles("default-", &y.Latency)
-		}
-		s.Report(b.ReportMetric)
-		b.ReportMetric(0, "ns/op") // meaningless for a round
-	})
-}
-
-// burst starts a new broker, loads it once and removes it.
-func burst(b *testing.B, settings ...string) bare.Run {
-	p := producers{n: 16, partitions: 16, records: 64, bytes: 1000, inFlight: 5}
-	server := newBroker(b, p.partitions, settings...)
-	server.quiesce(b)
-	r, err := server.timed(p.to(b, server.Addr))(benchrun.Bytes(int64(scaled(*gib << 30))))
-	check(b, errors.Join(err, server.stop()))
-	return r
-}
-
 // newBroker starts a broker process that stops with the benchmark. It has the topic, unless partitions is 0.
-func newBroker(b *testing.B, partitions int, settings ...string) *server {
+func newBroker(b *testing.B, partitions int) *server {
 	testenv.Heavy(b)
-	server := startDedicated(b, harness.StreamBus(program(b), settings...))
+	server := startDedicated(b, harness.StreamBus(program(b)))
 	check(b, server.AwaitReady(b.Context()))
 	if partitions > 0 {
 		check(b, harness.CreateTopic(server.Addr, harness.Topic{Name: topic, Partitions: partitions}))

@@ -53,7 +53,7 @@ func (c consumers) repeat(b testing.TB, addr string, fetch func(int, *harness.Co
 func (c consumers) beside(b testing.TB, to benchrun.Case) benchrun.Case {
 	bytes := min(c.partitions/c.n*c.bytes, 10<<20)
 	read := func(_ int, conn *harness.Conn) (harness.Fetched, error) { return harness.ReadBare(conn, bytes) }
-	return besideBare(b, to, "sendfile", func(b testing.TB, addr string) benchrun.Load { return c.repeat(b, addr, read) })
+	return setup{}.besideBare(b, to, "sendfile", func(b testing.TB, addr string) benchrun.Load { return c.repeat(b, addr, read) })
 }
 
 // run measures the throughput of batches of 16 records.
@@ -95,7 +95,7 @@ func consumeAll(b testing.TB, s *server, record int, codec string) benchrun.Case
 		return harness.Consume(context.Background(), s.Addr, topic, 0, int(q.TakeUpTo(backlog.Ops)), func(r *kgo.Record) {
 			t.Ops++
 			t.Bytes += int64(len(r.Value))
-		}, kgo.Dialer(network.dial))
+		}, network.through(s.Addr))
 	})
 	return s.measured(b, pass, network.overhead)
 }

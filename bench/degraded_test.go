@@ -37,9 +37,13 @@ func startTrio(b *testing.B, programs [3]string, link *slowLink) *trio {
 	if !*degraded {
 		b.Skip("needs -degraded: run make benchmark-degraded")
 	}
+	return startTrioWithFault(b, programs, "1 delay=0s full=false skew=0s\n", link)
+}
+
+func startTrioWithFault(b testing.TB, programs [3]string, fault string, link *slowLink) *trio {
 	c, peers := &trio{}, []string{freeAddr(b), freeAddr(b), freeAddr(b)}
 	for i, peer := range peers {
-		s, failpoints := startWithFault(b, programs[i], "1 delay=0s full=false skew=0s\n", func(addr string) []string {
+		s, failpoints := startWithFault(b, programs[i], fault, func(addr string) []string {
 			settings := append(child.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=2",
 				"log.retention.check.interval.ms=1000")
 			if i == 2 && link != nil {
@@ -57,7 +61,7 @@ func startTrio(b *testing.B, programs [3]string, link *slowLink) *trio {
 	return c
 }
 
-func (c *trio) connect(b *testing.B) *kgo.Client {
+func (c *trio) connect(b testing.TB) *kgo.Client {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.servers[0].Addr, c.servers[1].Addr), kgo.ProducerLinger(0),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.MaxBufferedBytes(32<<20))

@@ -14,14 +14,13 @@
 // Under go test an operation is a record, and the broker runs in the benchmark's process, so allocations and profiles cover
 // both the client and the broker. -short shrinks the data for a trial run. The other benchmarks need their make target:
 //
-//	BenchmarkTargets                the loads of the specification's targets; `make benchmark-targets`
+//	BenchmarkTargets                the loads of the performance targets; `make benchmark-targets`
 //	BenchmarkTLS_Produce, _Consume  TLS against plaintext
 //	BenchmarkReplication_Ack        acks=all latency of three replicas against one broker, with 2 ms commits
 //	BenchmarkDegraded_…             acks=all latency beside a slow disk or a catch-up; `make benchmark-degraded`
 //	BenchmarkShare_Kafka            a share group against Apache Kafka; `make benchmark-share`
 //	BenchmarkBroker_Idle            memory and CPU without clients
 //	BenchmarkBroker_Start           startup time after a clean shutdown; -gib=10 for more data
-//	BenchmarkBroker_Burst           a new broker's first GiB, by commit.log.files; -gib=2 for more data
 //
 // The make targets pass -round. An iteration is then a round (see internal/benchrun), and the broker is a process that shares
 // the machine's cores with the clients.
@@ -31,6 +30,7 @@
 //	peak-RSS-MiB, -MB         the broker's peak memory during the benchmark, including warm-up
 //	overhead-%                network traffic in both directions beyond the values
 //	run-s                     the measured time of a round
+//	worst-…, max-…, steal-…   what held the worst request; see harness.WatchStalls
 //	sink-…, sendfile-…        the bare server's results, for writes and for reads
 //	keeper-…                  its results if it writes only new blocks
 //	x-sink, -CPU, -p50, -p99  broker / bare server, for MB/s, CPU-s/GB and latency

@@ -8,12 +8,13 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
@@ -30,6 +31,7 @@ var prebuilt = flag.String("program", "", "the broker program to measure; by def
 var (
 	scratch string
 	running = map[setup]*server{}
+	certs   harness.Certificates
 )
 
 func TestMain(m *testing.M) {
@@ -39,13 +41,19 @@ func TestMain(m *testing.M) {
 	if scratch, err = os.MkdirTemp("", "streambus-bench-"); err == nil {
 		m.Run()
 	}
-	for _, s := range running {
-		err = errors.Join(err, s.stop())
-	}
-	if err := errors.Join(err, os.RemoveAll(scratch)); err != nil {
+	if err := errors.Join(err, stopShared(), os.RemoveAll(scratch)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+// stopShared stops the shared servers, and removes their data.
+func stopShared() (err error) {
+	for _, s := range running {
+		err = errors.Join(err, s.stop())
+	}
+	clear(running)
+	return err
 }
 
 var check = benchrun.Check
@@ -64,7 +72,21 @@ func program(b testing.TB) string {
 type setup struct {
 	durability string // of the topic: fsync (or "") or page-cache
 	io         string // disk.io; "" is auto
-	tls        bool   // add a TLS listener: server.secure
+	tls        bool   // on every listener
+	replicas   int    // if not 0, a cluster of that many brokers, all of which must acknowledge
+}
+
+// certificates returns the setup's certificates, if it has TLS.
+func (c setup) certificates(b testing.TB) harness.Certificates {
+	if !c.tls {
+		return ""
+	}
+	if certs == "" {
+		var err error
+		certs, err = harness.NewCertificates(program(b), scratch)
+		check(b, err)
+	}
+	return certs
 }
 
 // name returns a sub-benchmark's name: the setup around the formatted part.
@@ -79,7 +101,7 @@ func (c setup) name(format string, args ...any) string {
 // withTopic returns an idle broker with a topic, which is deleted with the scope. Benchmarks share the broker, so that it
 // creates its commit log only once.
 func (c setup) withTopic(s *benchrun.Scope, partitions int) *server {
-	shared := setup{io: c.io, tls: c.tls}
+	shared := setup{io: c.io, tls: c.tls, replicas: c.replicas}
 	if shared != (setup{}) || partitions >= 1000 {
 		testenv.Heavy(s.B)
 	}
@@ -87,7 +109,7 @@ func (c setup) withTopic(s *benchrun.Scope, partitions int) *server {
 		running[shared] = shared.start(s)
 		running[shared].settle(s)
 	}
-	t := harness.Topic{Name: topic, Partitions: partitions}
+	t := harness.Topic{Name: topic, Partitions: partitions, ReplicationFactor: int16(c.replicas)}
 	if c.durability == "page-cache" {
 		t.Settings = []string{fmt.Sprint("flush.messages=", math.MaxInt64)}
 	}
@@ -102,42 +124,56 @@ func (c setup) withTopic(s *benchrun.Scope, partitions int) *server {
 
 // server is a broker under measurement.
 type server struct {
-	*harness.Process        // nil if the broker runs in this process
-	Addr             string // of the plaintext listener
-	secure           string // of the TLS listener, in the format of harness.Dial, if any
+	*harness.Process // the first of nodes; nil if the broker runs in this process
+	nodes            []*harness.Process
+	Addr             string
 	stop             func() error
 }
 
-// start starts a broker and waits until it is ready. A suite runs it as a process, whose CPU time and memory are its own.
-// Otherwise it runs in this process, where -benchmem and the profiles of go test see it.
+// start starts the brokers and waits until they are ready. A suite runs them as processes, whose CPU time and memory are
+// their own. Otherwise a broker runs in this process, where -benchmem and the profiles of go test see it.
 func (c setup) start(b testing.TB) *server {
-	s := &server{}
-	settings := func(dir, addr string) []string {
-		all := []string{"listeners=PLAINTEXT://" + addr, "http.listeners=", "disk.io=" + cmp.Or(c.io, "auto")}
-		s.Addr = addr
-		if c.tls {
-			secure := freeAddr(b)
-			s.secure, all = harness.OverTLS+secure, append(all, tlsSettings(b, dir, addr, secure)...)
-		}
-		return all
-	}
+	settings := append(c.certificates(b).Settings(c.replicas > 0), "disk.io="+cmp.Or(c.io, "auto"))
 	if benchrun.InSuite() || *prebuilt != "" {
-		p, err := harness.Start(scratch, func(dir, addr string) (*exec.Cmd, error) {
-			return harness.StreamBus(program(b), settings(dir, addr)...)(dir, addr)
-		})
-		check(b, err)
-		check(b, p.AwaitReady(b.Context()))
-		s.Process, s.stop = p, p.Stop
-		return s
+		return c.startProcesses(b, settings)
 	}
 	dir, err := os.MkdirTemp(scratch, "server-")
 	check(b, err)
-	config, err := broker.LoadConfig(broker.ConfigSources{DataDir: filepath.Join(dir, "data"), Set: settings(dir, freeAddr(b))})
+	addr := freeAddr(b)
+	config, err := broker.LoadConfig(broker.ConfigSources{DataDir: filepath.Join(dir, "data"),
+		Set: append(settings, "listeners=PLAINTEXT://"+addr, "http.listeners=")})
 	check(b, err)
 	embedded, err := broker.New(context.Background(), broker.Options{Config: config})
 	check(b, err)
-	s.stop = embedded.Close
+	return &server{Addr: c.certificates(b).Addr(addr), stop: embedded.Close}
+}
+
+func (c setup) startProcesses(b testing.TB, settings []string) *server {
+	commands := []harness.Command{harness.StreamBus(program(b), settings...)}
+	if c.replicas > 0 {
+		var err error
+		commands, err = harness.StreamBusCluster(program(b), c.replicas, append(settings, fmt.Sprint("min.insync.replicas=", c.replicas))...)
+		check(b, err)
+	}
+	s := &server{}
+	for _, command := range commands {
+		p, err := harness.Start(scratch, command)
+		check(b, err)
+		s.nodes = append(s.nodes, p)
+	}
+	s.Process, s.Addr = s.nodes[0], c.certificates(b).Addr(s.nodes[0].Addr)
+	s.stop = func() error { return s.each((*harness.Process).Stop) }
+	check(b, s.each(func(p *harness.Process) error { return p.AwaitReady(b.Context()) }))
 	return s
+}
+
+// each calls f for all nodes concurrently.
+func (s *server) each(f func(*harness.Process) error) error {
+	var all errgroup.Group
+	for _, p := range s.nodes {
+		all.Go(func() error { return f(p) })
+	}
+	return all.Wait()
 }
 
 // startDedicated starts a process that stops with the benchmark.
@@ -159,7 +195,11 @@ func freeAddr(b testing.TB) string {
 // load would distort the profiles.
 func (s *server) settle(b testing.TB) {
 	if benchrun.InSuite() {
-		check(b, harness.CreateTopic(s.Addr, harness.Topic{Name: topic, Partitions: 1}))
+		t := harness.Topic{Name: topic, Partitions: 1}
+		if len(s.nodes) > 1 {
+			t.Replicas = []int32{1, 2, 3}[:len(s.nodes)] // the first broker must lead
+		}
+		check(b, harness.CreateTopic(s.Addr, t))
 		fill(b, s.Addr, 1, 64, scaled(1<<30))
 		check(b, harness.DeleteTopic(s.Addr, topic))
 	}

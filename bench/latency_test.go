@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -23,55 +22,60 @@ func BenchmarkE2E_Latency(b *testing.B) {
 		{setup{durability: "page-cache"}, 1 << 10, rate}, {setup{io: "sync"}, 1 << 10, rate},
 	} {
 		benchrun.Run(b, c.name("record=%s/rate=%d/partitions=%d", size(c.record), c.rate, partitions), func(s *benchrun.Scope) benchrun.Case {
-			frames := func(b testing.TB, addr string) benchrun.Load { return pacedFrames(b, addr, c.record, c.rate) }
-			return besideBare(s, endToEnd(s, c.withTopic(s, partitions), c.record, c.rate), "sink", frames)
+			return c.endToEnd(s, c.record, c.rate)
 		})
 	}
 }
 
-// endToEnd is a producer at a fixed rate with a consumer. In a suite, ack-… ends at the producer's acknowledgement, and
-// late-… is the generator's own delay.
-func endToEnd(b testing.TB, s *server, record, rate int) benchrun.Case {
+// endToEnd is a producer at a fixed rate with a consumer, beside the bare server. In a suite, ack-… ends at the producer's
+// acknowledgement, and late-… is the generator's own delay.
+func (with setup) endToEnd(b *benchrun.Scope, record, rate int) benchrun.Case {
+	s := with.withTopic(b, harness.TargetPartitions)
 	p, err := harness.NewPipeline(s.Addr, topic, 0)
 	check(b, err)
 	b.Cleanup(p.Close)
 	var late, acks bare.Histogram
-	values := harness.Values(record)
+	paced := harness.FixedRate{Rate: rate, Values: harness.Values(record)}
 	offer := single(func(q *benchrun.Quota, t *bare.Tally) error {
 		late, acks = bare.Histogram{}, bare.Histogram{}
 		t.Ops = q.TakeAtRate(float64(rate), int64(record))
-		t.Bytes = t.Ops * int64(record)
+		t.Bytes, paced.Records = t.Ops*int64(record), int(t.Ops)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(t.Ops/int64(rate))*time.Second+5*time.Minute)
 		defer cancel()
-		return p.Offer(ctx, harness.FixedRate{Rate: rate, Records: int(t.Ops), Values: values}, late.Add, acks.Add, t.Latency.Add)
-	})
-	c := s.measured(b, offer, func(out bare.Samples) {
-		out.Quantiles("ack-", &acks)
-		out.Quantiles("late-", &late)
+		return p.Offer(ctx, paced, late.Add, acks.Add, t.Latency.Add)
 	})
 	if !benchrun.InSuite() { // a suite has all percentiles anyway
-		c.Figures = func(out bare.Samples, r *bare.Run) { out.Quantiles("", &r.Latency) }
+		return benchrun.Case{Load: s.timed(offer), Figures: func(out bare.Samples, r *bare.Run) { out.Quantiles("", &r.Latency) }}
 	}
-	// The space holds 30 s of the largest records, so that no pause lets the broker catch up.
-	c.Space = 3 << 30
-	return c
-}
 
-// pacedFrames sends frames to the bare server on the schedule of endToEnd. Their latency ends at the acknowledgement.
-func pacedFrames(b testing.TB, addr string, record, rate int) benchrun.Load {
-	p := harness.Producer{Requests: harness.Prebuilt(topic, 0, harness.RandomBatch(1, record)), InFlight: 4096, AnyFrame: true}
-	return connected(b, addr, 1, func(_ int, c *harness.Conn, q *benchrun.Quota, t *bare.Tally) error {
-		clock, err := harness.NewSchedule(time.Second / time.Duration(rate))
-		if err != nil {
+	var stalls map[string]float64
+	watched := func(q *benchrun.Quota) (r bare.Run, err error) {
+		stalls, err = harness.WatchStalls(scratch, 0, func(received func(time.Duration)) error {
+			paced.Watch = received
+			r, err = offer(q)
 			return err
+		})
+		return r, err
+	}
+	c := s.measured(b, watched, func(out bare.Samples) {
+		out.Quantiles("ack-", &acks)
+		out.Quantiles("late-", &late)
+		// A line of several rounds describes the one with the worst request.
+		if earlier := out["worst-us"]; earlier == nil || stalls["worst-us"] > earlier[0] {
+			for unit, v := range stalls {
+				out[unit] = []float64{v}
+			}
 		}
-		defer clock.Close()
-		failed := p.Run(c, func() (due time.Time, ok bool) {
-			due, err = clock.Next()
-			return due, err == nil && q.Take(1, 0)
-		}, t.Latency.Add)
-		t.Ops = int64(t.Latency.Count())
-		t.Bytes = t.Ops * int64(record)
-		return errors.Join(failed, err)
+	})
+	// The rate bounds the disk use, and a new topic within a round would let the broker catch up.
+	c.Space = 1 << 50
+
+	return with.besideBare(b, c, "sink", func(b testing.TB, addr string) benchrun.Load {
+		return connected(b, addr, 1, func(_ int, c *harness.Conn, q *benchrun.Quota, t *bare.Tally) error {
+			err := harness.PaceBare(c, rate, record, func() bool { return q.Take(1, 0) }, t.Latency.Add)
+			t.Ops = int64(t.Latency.Count())
+			t.Bytes = t.Ops * int64(record)
+			return err
+		})
 	})
 }

@@ -31,7 +31,7 @@ func (l *slowLink) enqueue(bytes int) time.Time {
 }
 
 // proxy returns an address that leads to target until the benchmark ends. What target sends crosses the link.
-func (l *slowLink) proxy(b *testing.B, target string) string {
+func (l *slowLink) proxy(b testing.TB, target string) string {
 	return tcpproxy.Start(b, tcpproxy.Options{Dial: tcpproxy.To(target), Responses: l.relay}).Addr()
 }
 

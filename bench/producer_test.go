@@ -50,7 +50,7 @@ func (p producers) toBare(b testing.TB, addr string) benchrun.Load {
 func (p producers) run(b *testing.B, c setup, baseline, name string) {
 	benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
 		server := c.withTopic(s, p.partitions)
-		return besideBare(s, server.measured(s, p.to(s, server.Addr)), baseline, p.toBare)
+		return c.besideBare(s, server.measured(s, p.to(s, server.Addr)), baseline, p.toBare)
 	})
 }
 
@@ -91,7 +91,7 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		name := "client=franz-go/" + c.name("record=%s/codec=%s/partitions=10", size(c.record), c.codec)
 		benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
 			baseline := producers{n: 1, partitions: 1, records: 1, bytes: 64 << 10, inFlight: 128}
-			return besideBare(s, produceAll(s, c.withTopic(s, 10), c.record, c.codec), "sink", baseline.toBare)
+			return c.besideBare(s, produceAll(s, c.withTopic(s, 10), c.record, c.codec), "sink", baseline.toBare)
 		})
 	}
 }
@@ -104,7 +104,7 @@ var codecs = map[string]kgo.CompressionCodec{
 // produceAll is a full client at full speed.
 func produceAll(b testing.TB, s *server, record int, codec string) benchrun.Case {
 	var network traffic
-	client := newClient(b, s.Addr, kgo.Dialer(network.dial), kgo.ProducerBatchCompression(codecs[codec]),
+	client := newClient(b, s.Addr, network.through(s.Addr), kgo.ProducerBatchCompression(codecs[codec]),
 		kgo.MaxBufferedRecords(32<<20/record), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(time.Millisecond))
 	values := harness.Values(record)
 	produce := single(func(q *benchrun.Quota, t *bare.Tally) error {
@@ -134,10 +134,12 @@ func (w *traffic) overhead(out bare.Samples) {
 	out.Add("overhead-%", 100*(float64(w.n.Load())/float64(w.values)-1))
 }
 
-func (w *traffic) dial(ctx context.Context, network, host string) (net.Conn, error) {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, network, host)
-	return &countedConn{c, w}, err
+// through makes a client of addr count its traffic, including that of TLS.
+func (w *traffic) through(addr string) kgo.Opt {
+	return kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, host)
+		return harness.Secure(addr, &countedConn{c, w}), err
+	})
 }
 
 type countedConn struct {
@@ -187,7 +189,7 @@ func sendSync(b *testing.B, format string, records int) {
 				return err
 			})
 			baseline := producers{n: 1, partitions: 1, records: records, bytes: c.record, inFlight: 1}
-			return besideBare(s, server.measured(s, send), "sink", baseline.toBare)
+			return c.besideBare(s, server.measured(s, send), "sink", baseline.toBare)
 		})
 	}
 }

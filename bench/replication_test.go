@@ -8,7 +8,6 @@ import (
 
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/benchrun"
-	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -21,7 +20,10 @@ const slowDisk = "1 delay=1ms full=false skew=0s\n"
 func BenchmarkReplication_Ack(b *testing.B) {
 	testenv.Heavy(b)
 	benchrun.Run(b, "flush=2ms/replicas=3", func(s *benchrun.Scope) benchrun.Case {
-		alone, leader := startSlow(s, func(string) []string { return nil }), startSlowCluster(s)
+		alone, _ := startWithFault(s, program(s), slowDisk, func(string) []string { return nil })
+		leader := startTrioWithFault(s, [3]string{program(s), program(s), program(s)}, slowDisk, nil).servers[0]
+		check(s, harness.CreateTopic(leader.Addr, harness.Topic{Name: topic, Partitions: 1, Replicas: []int32{1, 2, 3},
+			Settings: []string{"min.insync.replicas=3"}}))
 		check(s, alone.AwaitReady(s.Context()))
 		check(s, harness.CreateTopic(alone.Addr, harness.Topic{Name: topic, Partitions: 1}))
 		p := producers{n: 1, partitions: 1, records: 1, bytes: 1 << 10, inFlight: 1}
@@ -29,13 +31,6 @@ func BenchmarkReplication_Ack(b *testing.B) {
 		c.Baselines = []benchrun.Baseline{{Name: "single", Load: alone.timed(p.to(s, alone.Addr))}}
 		return c
 	})
-}
-
-// startSlow starts a broker with a slow disk, which ends with the benchmark. settings receives its client address.
-func startSlow(b testing.TB, settings func(addr string) []string) *server {
-	b.Helper()
-	s, _ := startWithFault(b, program(b), slowDisk, settings)
-	return s
 }
 
 // startWithFault starts a broker that ends with the benchmark, and returns the connection that takes further failpoint
@@ -55,21 +50,4 @@ func startWithFault(b testing.TB, program, fault string, settings func(addr stri
 		}
 		return cmd, err
 	}), parent
-}
-
-// startSlowCluster starts three brokers with slow disks, and returns the leader of a partition that all three replicate.
-func startSlowCluster(b testing.TB) *server {
-	b.Helper()
-	peers := []string{freeAddr(b), freeAddr(b), freeAddr(b)}
-	var servers []*server
-	for i, peer := range peers {
-		servers = append(servers, startSlow(b, func(addr string) []string {
-			return append(child.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=3")
-		}))
-	}
-	for _, s := range servers {
-		check(b, s.AwaitReady(b.Context()))
-	}
-	check(b, harness.CreateTopic(servers[0].Addr, harness.Topic{Name: topic, Partitions: 1, Replicas: []int32{1, 2, 3}}))
-	return servers[0]
 }

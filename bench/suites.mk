@@ -9,18 +9,16 @@ RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
 ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
 SUMMARY := $(GO) run ./tools/benchreport summary
 KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record $(if $(RAW),,-brief) -summary '$(SUMMARY) -pool $(RESULTS)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
-CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' -benchtime $(COUNT)x -timeout 60m
+CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$'
 
 ##@ Benchmarks
 .PHONY: benchmark
-benchmark: ## the storage, protocol, client, targets, load and peers suites and a report, about two hours; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
-	@echo '== benchmarks: storage, protocol, client, targets, load, peers, and a report'
-	$(MAKE) benchmark-storage FULL=1
+benchmark: ## the storage, protocol, client and targets suites and a report, under 20 minutes; needs only Go; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
+	@echo '== benchmarks: storage, protocol, client, targets, and a report'
+	$(MAKE) benchmark-storage
 	$(MAKE) benchmark-protocol
 	$(MAKE) benchmark-client
 	$(MAKE) benchmark-targets
-	$(MAKE) benchmark-load
-	$(MAKE) benchmark-peers
 	$(MAKE) benchmark-report
 
 .PHONY: benchmark-storage
@@ -41,18 +39,19 @@ benchmark-protocol: ## Kafka protocol encoding, decoding and compression, about 
 	@$(KEPT) -name protocol -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
 
 .PHONY: benchmark-client
-benchmark-client: BENCHTIME ?= 500ms
-benchmark-client: COUNT ?= 5
-benchmark-client: build ## a broker process against a baseline server, about 6 minutes; BENCHTIME=500ms COUNT=5 BENCH=regexp RECORD=1
+benchmark-client: BENCHTIME ?= 200ms
+benchmark-client: COUNT ?= 3
+benchmark-client benchmark-targets: export FILL ?= 0
+benchmark-client: build ## a broker process against a baseline server, about 3 minutes; BENCHTIME=200ms COUNT=3 BENCH=regexp FILL=1 RECORD=1
 	@echo '== client: produce, consume and end-to-end latency against a baseline server'
-	@$(KEPT) -name client -- $(CLIENT) -bench '$(or $(value BENCH),.)' -skip '^BenchmarkTargets$$' -args -round=$(BENCHTIME)
+	@$(KEPT) -name client -- $(CLIENT) -benchtime $(COUNT)x -timeout 60m -bench '$(or $(value BENCH),.)' -skip '^BenchmarkTargets$$' -args -round=$(BENCHTIME)
 
 .PHONY: benchmark-targets
 benchmark-targets: BENCHTIME ?= 30s
 benchmark-targets: COUNT ?= 1
-benchmark-targets: build ## judge the specification's latency, throughput and resource targets on runs of 30 s, about 6 minutes; BENCH=Targets/rate RECORD=1
-	@echo '== targets: each load for $(BENCHTIME)'
-	@$(KEPT) -name targets -- $(CLIENT) -bench '$(or $(value BENCH),^BenchmarkTargets$$)' -args -round=$(BENCHTIME)
+benchmark-targets: build ## judge the performance targets in plaintext, with TLS, and with three replicas under TLS, about 8 minutes; COUNT=1 BENCH=Targets/rate RECORD=1
+	@echo '== targets: each fixed rate for $(BENCHTIME)'
+	@$(KEPT) -name targets -list -- $(CLIENT) -benchtime 1x -count $(COUNT) -timeout $(COUNT)h -bench '$(or $(value BENCH),^BenchmarkTargets$$)' -args -round=$(BENCHTIME)
 
 .PHONY: benchmark-load
 benchmark-load: BENCHTIME ?= 20s
@@ -107,7 +106,7 @@ benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/insta
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 90 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 105 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
 	sh bench/peers/install.sh
 	@$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(IDLE),-idle $(IDLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
@@ -116,10 +115,21 @@ benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NAT
 benchmark-replicated: BENCHTIME ?= 1s
 benchmark-replicated: COUNT ?= 3
 benchmark-replicated: MIB ?= 1024
-benchmark-replicated: build ## latency and throughput of three brokers against three Apache Kafka nodes, about 5 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+benchmark-replicated: build ## latency and throughput of three brokers against three Apache Kafka nodes, about 12 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
 	@echo '== replicated: two warmed-up clusters on the same disk, in interleaved rounds'
 	sh bench/peers/install.sh
 	@$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
+
+.PHONY: benchmark-tls
+benchmark-tls: BENCHTIME ?= 1s
+benchmark-tls: COUNT ?= 3
+benchmark-tls: LOADS ?= stock,sustained-stock,sustained-1MB,catch-up,rate-1KiB,steady
+benchmark-tls: TLS_PEERS = bin/peers -tls -round $(BENCHTIME) -count $(COUNT) $(if $(SETTLE),-settle $(SETTLE))
+benchmark-tls: build ## one broker and three replicas against Apache Kafka, with TLS on every listener, about 50 minutes; BENCHTIME=1s COUNT=3 MIB=3200 LOADS=stock,steady SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+	@echo '== TLS: one broker each, and then clusters of three'
+	sh bench/peers/install.sh
+	@$(KEPT) -name tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),3200) -loads $(LOADS) kafka
+	@$(KEPT) -name replicated-tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),1024) -loads replicated kafka
 
 .PHONY: benchmark-scenarios
 benchmark-scenarios: BENCHTIME ?= 30s

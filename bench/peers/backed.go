@@ -21,9 +21,9 @@ func (p *plan) backedBytes() int64 {
 	var info unix.Sysinfo_t
 	_ = unix.Sysinfo(&info) // cannot fail with a valid pointer
 	free := int64(info.Freeram)*int64(info.Unit) - bare.LeaveFree
-	want := 2*p.bytes + 4<<30
+	want := max(2*p.bytes, p.bytes+p.burst) + 4<<30
 	if p.clustered() {
-		want = replicas * (p.bytes + 2<<30)
+		want = replicas * (p.bytes + p.burst + 2<<30)
 	}
 	return max(min(want, free), 0) / hugePage * hugePage
 }

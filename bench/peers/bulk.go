@@ -36,16 +36,17 @@ func (s shape) firstPartition(i int) int { return i * s.partitions / s.producers
 // bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
 type bulkLoad struct {
 	shape
-	topic     string
-	requests  int64         // in total
-	limit     time.Duration // if positive, run sends no more after it, and lowers requests; not with consumers
-	bulk      []*producer
-	small     []*producer // the connections of the small producer
-	consumers []*consumer
+	topic      string
+	requests   int64         // in total
+	unmeasured int64         // the first requests, which throughput leaves out
+	limit      time.Duration // if positive, run sends no more after it, and lowers requests; not with consumers
+	bulk       []*producer
+	small      []*producer // the connections of the small producer
+	consumers  []*consumer
 	connections
 
 	// Results of run.
-	elapsed         time.Duration // until the last acknowledgement
+	elapsed         time.Duration // from the first measured request to the last acknowledgement
 	acks, smallAcks []time.Duration
 	lag             int64 // bytes that the slowest consumer had not yet read at that time
 }
@@ -79,9 +80,15 @@ func (c *consumer) run(want int64) error {
 	return nil
 }
 
+// sized returns a load that sends burst bytes, and then the measured ones without a pause.
+func (s shape) sized(burst, bytes int64) *bulkLoad {
+	each := s.requestRecords() * valueBytes
+	return &bulkLoad{shape: s, requests: burst/each + max(bytes/each, 1), unmeasured: burst / each}
+}
+
 // newBulkLoad creates the topics and connects.
-func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLoad, err error) {
-	f := &bulkLoad{shape: l.shape, requests: max(bytes/(l.requestRecords()*valueBytes), 1)}
+func newBulkLoad(ctx context.Context, b *broker, l load, burst, bytes int64) (_ *bulkLoad, err error) {
+	f := l.sized(burst, bytes)
 	defer func() {
 		if err != nil {
 			f.close()
@@ -126,14 +133,14 @@ func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLo
 }
 
 // serveBare runs a bulk load against the bare server, and returns its MB/s. Errors: those of harness.CreateDirect.
-func serveBare(ctx context.Context, dir string, s shape, bytes int64) (_ float64, err error) {
+func serveBare(ctx context.Context, dir string, certs harness.Certificates, s shape, bytes int64) (_ float64, err error) {
 	// The file has room for headers, so that all blocks are new, like a broker's.
-	server, err := harness.StartBare(dir, "127.0.0.1:0", bytes+bytes/16)
+	server, err := harness.StartBare(dir, "127.0.0.1:0", bytes+bytes/16, certs, 1)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, server.Close()) }()
-	f := &bulkLoad{shape: s, requests: max(bytes/(s.requestRecords()*valueBytes), 1)}
+	f := s.sized(0, bytes)
 	defer f.close()
 	for range s.producers {
 		p, err := f.producer(server.Addr, harness.Prebuilt("bare", 0, harness.RandomBatch(int(s.requestRecords()), valueBytes)), inFlight)
@@ -144,7 +151,7 @@ func serveBare(ctx context.Context, dir string, s shape, bytes int64) (_ float64
 		f.bulk = append(f.bulk, p)
 	}
 	err = f.run(ctx)
-	return float64(f.bytes()) / 1e6 / f.elapsed.Seconds(), err
+	return f.throughput(), err
 }
 
 // requests returns the requests of the i-th producer.
@@ -191,6 +198,11 @@ func (f *connections) close() {
 // bytes returns the value bytes that the bulk producers send.
 func (f *bulkLoad) bytes() int64 { return f.requests * f.requestRecords() * valueBytes }
 
+// throughput returns the MB/s of the measured requests.
+func (f *bulkLoad) throughput() float64 {
+	return float64((f.requests-f.unmeasured)*f.requestRecords()*valueBytes) / 1e6 / f.elapsed.Seconds()
+}
+
 // run returns when every batch is acknowledged and consumed. The first error closes all connections.
 func (f *bulkLoad) run(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
@@ -209,10 +221,18 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	left.Store(f.requests)
 	records := f.requests * f.requestRecords()
 	begin := time.Now()
+	measured := begin
 	closedLoop := func() (time.Time, bool) {
 		now := time.Now()
 		expired := f.limit > 0 && now.Sub(begin) > f.limit && left.Load() < f.requests
-		return now, !expired && left.Add(-1) >= 0
+		if expired {
+			return now, false
+		}
+		n := left.Add(-1)
+		if n == f.requests-f.unmeasured-1 {
+			measured = now
+		}
+		return now, n >= 0
 	}
 	for _, p := range f.bulk {
 		start(&bulk, func() error { return p.run(closedLoop) })
@@ -228,7 +248,7 @@ func (f *bulkLoad) run(ctx context.Context) error {
 		}
 	}
 	bulk.Wait()
-	f.elapsed = time.Since(begin)
+	f.elapsed = time.Since(measured)
 	f.requests -= max(left.Load(), 0)
 	over.Store(true)
 	for _, c := range f.consumers {

@@ -12,7 +12,7 @@ import (
 // catchUp writes a backlog, drops it from the page cache, and has one consumer read all partitions from their start.
 // disk-read shows how much of it came from the disk.
 func (s *suite) catchUp(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {
-	f, err := newBulkLoad(ctx, b, l, bytes)
+	f, err := newBulkLoad(ctx, b, l, 0, bytes)
 	if err != nil {
 		return nil, err
 	}

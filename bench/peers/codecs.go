@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // Parameters of the codecs load.
@@ -109,9 +110,9 @@ func compareCodec(sides []codecSide, all results, key string) string {
 	var medians, ratios string
 	for i, side := range sides {
 		ours, theirs := paired(all[sides[0].name], all[side.name], key)
-		medians += fmt.Sprintf("\t%.3f %s-CPU-s/GB", median(theirs), side.name)
+		medians += fmt.Sprintf("\t%.3f %s-CPU-s/GB", stats.Median(theirs), side.name)
 		if x := divided(ours, theirs); i > 0 {
-			ratios += fmt.Sprintf("\t%.2f x-%[2]s\t%.2[3]f x-%[2]s:min\t%.2[4]f x-%[2]s:max", median(x), side.name, slices.Min(x), slices.Max(x))
+			ratios += fmt.Sprintf("\t%.2f x-%[2]s\t%.2[3]f x-%[2]s:min\t%.2[4]f x-%[2]s:max", stats.Median(x), side.name, slices.Min(x), slices.Max(x))
 		}
 	}
 	return medians + ratios

@@ -1,10 +1,10 @@
 // Peers compares StreamBus with other brokers: in one run, on one disk, with the same payloads, in interleaved rounds.
 //
-//	bin/peers [-round 1s] [-count 3] [-mib 3200] [-idle 1m] [-loads short,1MB,…] [-baseline PROGRAM] [kafka nats | none]
+//	bin/peers [-round 1s] [-count 3] [-mib 3200] [-tls] [-loads short,1MB,…] [-baseline PROGRAM] [kafka nats | none]
 //
 // "make benchmark-peers" installs it and Kafka. It is a separate module, so that building StreamBus downloads no other
-// broker. It does not test correctness. Each output line has the results of StreamBus and of the peer, and their ratio
-// within a round: the median, minimum and maximum.
+// broker. It does not test correctness. Each output line has the results of StreamBus and of the peer in one round, and
+// their ratio.
 //
 //	side.go        a broker with one durability setting
 //	driver.go      full clients in this process: franz-go and nats.go
@@ -40,6 +40,10 @@
 //
 // A bulk load sends prebuilt requests with acks=all to 16 partitions, over 16 connections with 5 requests in flight each.
 // Unless it has consumers, the side kafka-flush stops sending after six times -round (flushing.go).
+//
+// Both brokers absorb a burst faster than they can write it back: StreamBus in its commit log, and Kafka in the page cache.
+// A bulk load that begins on an idle broker therefore reports "burst". The loads named sustained first send -burst, and
+// measure the -mib that follow without a pause. A page cache that may hold more dirty data than -burst favours Kafka.
 //
 // In a steady load, 12 idempotent producers send batches of 16 KB on a fixed schedule. At any fixed rate, the first tenth
 // of a run is left out. The windowed p99, e2e-p99w, is the median of the p99s of four-second windows, which ignores a

@@ -30,10 +30,10 @@ func TestOnlyTheAddedSidesChangeTheDurability(t *testing.T) {
 	}
 }
 
-func TestOverloadedRoundsCountInTheMedian(t *testing.T) {
-	fast := figures{"e2e-p99": 5}
-	got, _ := compare([]figures{overloaded(), overloaded(), fast}, []figures{overloaded(), fast, fast}, "e2e-p99")
-	if want := "3\t+Inf streambus\t5 peer\t1 x-peer\t1 x-peer:min\t+Inf x-peer:max"; got != want {
+func TestOverloadedRoundsAreReported(t *testing.T) {
+	all := results{streambus: {overloaded(), overloaded()}, "kafka": {overloaded(), {"e2e-p99": 5}}}
+	want := []comparison{{"kafka", "1\t+Inf streambus\t+Inf peer\t1 x-peer"}, {"kafka", "1\t+Inf streambus\t5 peer\t+Inf x-peer"}}
+	if got := compareAll(all, streambus, []string{"kafka"}, "e2e-p99"); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/tempdir"
 )
 
@@ -49,7 +50,9 @@ type plan struct {
 	limit         time.Duration // for repeating what the load release leaves undecided
 	cells         regexp.Regexp // selects among the loads of release and scenarios
 	warmUpLimit   time.Duration // of the load scenarios
-	bytes         int64         // per sustained load
+	bytes         int64         // per bulk load
+	burst         int64         // bytes before a sustained load is measured
+	tls           bool
 	loads         []string
 	baselineLoads []string
 	fill          bool
@@ -82,7 +85,9 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.StringVar(&p.baseline, "baseline", "", "another streambus program to compare with")
 	f.BoolVar(&p.fill, "fill", true, "have a virtual machine's host back the memory for the page cache first; without it, Kafka is slowed")
 	f.DurationVar(&p.settleTime, "settle", 2500*time.Millisecond, "how long the disk must not stall before a sustained load")
-	mib := f.Int64("mib", 3200, "MiB that a sustained load produces; the warm-up is scaled by it too")
+	mib := f.Int64("mib", 3200, "MiB that a bulk load produces; the warm-up is scaled by it too")
+	burst := f.Int64("burst", 4096, "MiB that a broker may absorb faster than it sustains; a sustained load sends them first")
+	f.BoolVar(&p.tls, "tls", false, "use TLS on every listener")
 	optional := []string{codecsLoad, sweepLoad, replicatedLoad, scenariosLoad, releaseLoad}
 	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+strings.Join(optional, ", "))
 	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
@@ -92,13 +97,19 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
-	if p.round <= 0 || p.count < 1 || *mib < 16 {
-		return nil, errors.New("want a positive -round and -count, and a -mib of at least 16")
+	if p.round <= 0 || p.count < 1 || *mib < 16 || *burst < 1 {
+		return nil, errors.New("want a positive -round, -count and -burst, and a -mib of at least 16")
 	}
+	p.burst = *burst << 20
 	p.bytes, p.loads, p.baselineLoads, p.peers = *mib<<20, strings.Split(*loads, ","), strings.Split(*baselineLoads, ","), f.Args()
 	for _, name := range slices.Concat(p.loads, p.baselineLoads) {
 		if known := slices.Concat(all, optional); !slices.Contains(known, name) {
 			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(known, ", "))
+		}
+	}
+	for _, name := range []string{shortLoads, javaLoad, codecsLoad, sweepLoad, scenariosLoad} {
+		if p.tls && slices.Contains(p.loads, name) {
+			return nil, fmt.Errorf("the load %s does not support -tls: select others with -loads", name)
 		}
 	}
 	if p.clustered() && (len(p.loads) > 1 || p.baseline != "") {
@@ -137,8 +148,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	sides := p.chosen()
-	if err := p.check(sides); err != nil {
+	if err := p.check(p.chosen()); err != nil {
 		return err
 	}
 	backed := p.backedBytes()
@@ -153,6 +163,12 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	}
 	s := &suite{plan: p, root: root, errs: errs, began: time.Now(), got: results{}}
 	defer func() { err = errors.Join(err, s.stop(func(*side) bool { return true }), os.RemoveAll(root)) }()
+	if p.tls {
+		if p.certs, err = harness.NewCertificates(p.streambus, root); err != nil {
+			return err
+		}
+	}
+	sides := p.chosen()
 	p.describe(out, sides, backed)
 	for i := range sides {
 		if err := s.start(ctx, &sides[i]); err != nil {
@@ -193,7 +209,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	if err := measure(ctx); err != nil {
 		return err
 	}
-	return reportSustained(out, s.got)
+	return reportSustained(out, s.got, p.tls)
 }
 
 // chosen returns the sides for the selected peers and loads.
@@ -254,6 +270,9 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 		described, warmUp = "steady loads of 16 KB batches with acks=all, and a consumer at the tail", "a bulk load precedes each partition count"
 	}
 	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\n# settings: %s\n", described)
+	if p.tls {
+		fmt.Fprintf(out, "# tls: %s\n", tlsSettings)
+	}
 	if p.fill {
 		fmt.Fprintf(out, "# memory-before: %d MiB of free memory are touched first and stay backed by the host\n", backed>>20)
 	}
@@ -261,7 +280,8 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 	if p.only(scenariosLoad) {
 		fmt.Fprintf(out, "# round: %v\n# overload: a run is interrupted if its setup and drain exceed %v\n", p.round, scenarioOvertime)
 	} else {
-		fmt.Fprintf(out, "# sustained: %d MiB\n# round: %v\n# idle: %g s\n", p.bytes>>20, p.round, p.idleTime.Seconds())
+		fmt.Fprintf(out, "# sustained: %d MiB\n# burst: %d MiB\n# round: %v\n# idle: %g s\n",
+			p.bytes>>20, p.burst>>20, p.round, p.idleTime.Seconds())
 		fmt.Fprintf(out, "# overload: a round in which a record takes more than %v has latencies of +Inf\n", overloadLatency)
 	}
 	for _, s := range sides {

@@ -14,19 +14,14 @@ import (
 	"github.com/streambus/streambus/bench/internal/harness"
 )
 
-func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
-	all := results{
-		"streambus-fsync": {{"start/all": 1, "produce/client": 50}, {"start/all": 4, "produce/client": 60},
-			{"start/all": 2, "produce/client": 70}},
-		"kafka": {{"start/all": 2, "produce/client": 100}, {"start/all": 2, "produce/client": 100},
-			{"start/all": 2, "produce/client": 100}},
-	}
+func TestReportPairsRounds(t *testing.T) {
+	all := results{streambus: {{"start/all": 1}, {"start/all": 6}}, "kafka": {{"start/all": 2}, {"start/all": 3}}}
 	var out bytes.Buffer
 	if err := reportShort(&out, all); err != nil {
 		t.Fatal(err)
 	}
-	want := "BenchmarkPeer/measure=produce-MB_s/driver=client/better=more/peer=kafka/streambus=fsync\t3\t60 streambus\t100 peer\t0.6 x-peer\t0.5 x-peer:min\t0.7 x-peer:max\n" +
-		"BenchmarkPeer/measure=start-s/driver=all/better=less/peer=kafka/streambus=fsync\t3\t2 streambus\t2 peer\t1 x-peer\t0.5 x-peer:min\t2 x-peer:max\n"
+	const name = "BenchmarkPeer/measure=start-s/driver=all/better=less/peer=kafka/streambus=fsync\t1\t"
+	want := name + "1 streambus\t2 peer\t0.5 x-peer\n" + name + "6 streambus\t3 peer\t2 x-peer\n"
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
 	}
@@ -171,11 +166,11 @@ func TestSetupErrors(t *testing.T) {
 		!strings.Contains(err.Error(), "rabbit: no such peer") {
 		t.Errorf("an unknown peer: %v", err)
 	}
-	if _, err := parse([]string{"-loads", "1MB,2MB"}, io.Discard); err == nil || !strings.Contains(err.Error(), "2MB: no such load") {
-		t.Errorf("an unknown load: %v", err)
-	}
-	if _, err := parse([]string{"-loads", "1MB,replicated"}, io.Discard); err == nil || !strings.Contains(err.Error(), "without other loads") {
-		t.Errorf("clusters beside single brokers: %v", err)
+	for args, want := range map[string]string{"-loads 1MB,2MB": "2MB: no such load",
+		"-loads 1MB,replicated": "without other loads", "-tls": "short does not support -tls"} {
+		if _, err := parse(strings.Fields(args), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", args, err)
+		}
 	}
 }
 
@@ -204,22 +199,22 @@ func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
 func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 	all := results{
 		streambus: {
-			{"produce/1MB": 100, "produce/tail": 90, "synced/64KB": 50, "disk-read/tail": 0, "small-p99/mixed": 5},
-			{"produce/1MB": 200, "produce/tail": 140, "synced/64KB": 90, "disk-read/tail": 0, "small-p99/mixed": 5},
+			{"burst/1MB": 100, "burst/tail": 90, "synced/64KB": 50, "disk-read/tail": 0, "small-p99/mixed": 5},
+			{"burst/1MB": 200, "burst/tail": 140, "synced/64KB": 90, "disk-read/tail": 0, "small-p99/mixed": 5},
 		},
 		"kafka":  {{"disk-read/tail": 0}, {"disk-read/tail": 2}},
 		device:   {{"synced/64KB": 100}, {"synced/64KB": 100}},
 		baseline: {{"small-p99/mixed": 10}, {"small-p99/mixed": 10}},
 	}
 	var out bytes.Buffer
-	if err := reportSustained(&out, all); err != nil {
+	if err := reportSustained(&out, all, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"load=tail/measure=retained-ratio/better=more/peer=none\t2\t0.8 streambus\n",
-		"load=tail/measure=disk-read-MB/better=less/peer=kafka\t2\t0 streambus\t1 peer\n",
-		"load=64KB/measure=synced-MB_s/better=more/peer=device\t2\t70 streambus\t100 peer\t0.7 x-peer\t0.5 x-peer:min\t0.9 x-peer:max\n",
-		"load=mixed/measure=small-p99-us/better=less/peer=baseline\t2\t5 streambus\t10 peer\t0.5 x-peer\t",
+		"load=tail/measure=retained-ratio/better=more/peer=none\t1\t0.7 streambus\n",
+		"load=tail/measure=disk-read-MB/better=less/peer=kafka\t1\t0 streambus\t0 peer\n",
+		"load=64KB/measure=synced-MB_s/better=more/peer=device\t1\t90 streambus\t100 peer\t0.9 x-peer\n",
+		"load=mixed/measure=small-p99-us/better=less/peer=baseline\t1\t5 streambus\t10 peer\t0.5 x-peer\n",
 	} {
 		if !strings.Contains(out.String(), "BenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())

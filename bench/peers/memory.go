@@ -15,7 +15,7 @@ func (s *suite) memory(ctx context.Context, round int, l load) error {
 	ended := make([]time.Time, len(brokers))
 	for i, b := range brokers {
 		err := s.prepared(ctx, b, func(ctx context.Context) error {
-			f, err := newBulkLoad(ctx, b, l, s.bytes)
+			f, err := newBulkLoad(ctx, b, l, 0, s.bytes)
 			if err != nil {
 				return err
 			}

@@ -32,7 +32,8 @@ func (got figures) headline() string {
 		prefix, format string
 		scale          float64
 	}{
-		{"produce/", "%.0f MB/s", 1}, {"synced/", "%.0f MB/s", 1}, {"consume/", "%.0f MB/s", 1}, {"e2e-p99/", "p99 %.1f ms", 1e-3},
+		{"produce/", "%.0f MB/s", 1}, {"burst/", "%.0f MB/s in a burst", 1}, {"sustained/", "%.0f MB/s sustained", 1},
+		{"synced/", "%.0f MB/s", 1}, {"consume/", "%.0f MB/s", 1}, {"e2e-p99/", "p99 %.1f ms", 1e-3},
 		{"RSS-", "%.0f MB resident", 1}, {"start/", "started in %.2f s", 1},
 	} {
 		for _, key := range slices.Sorted(maps.Keys(got)) {

@@ -37,28 +37,37 @@ const replicatedWarmUp = "1 round for StreamBus and 5 for Kafka, the last of the
 // replicatedSettings is printed above the results.
 const replicatedSettings = "three brokers, replication factor 3, min.insync.replicas=2, 12 partitions; kgo: idempotent, " +
 	"acks=all, no compression, records of 1 KiB; replicated-rate: 500 records/s, linger 0, one consumer; " +
-	"replicated-bulk: full speed, linger 5 ms, 32 MiB unacknowledged"
+	"replicated-bulk and -sustained: full speed, linger 5 ms, 32 MiB unacknowledged"
 
-var replicatedLoads = []load{{name: "replicated-rate", bytes: recordBytes, rounds: 10}, {name: "replicated-bulk"}}
+var replicatedLoads = []load{
+	{name: "replicated-rate", rate: replicatedRate, bytes: recordBytes, rounds: 10},
+	{name: "replicated-bulk"},
+	{name: "replicated-sustained", sustained: true},
+}
 
 // clusters returns the sides of the replicated loads and the scenarios.
 func (p *paths) clusters() []side {
 	const minISR = "min.insync.replicas=2"
 	// This restores the default, which harness.Kafka lowers for a single node.
 	const offsets = "offsets.topic.replication.factor=3"
+	ours, theirs := append(p.certs.Settings(true), minISR), append(p.kafkaTLS(true), minISR, offsets)
 	return []side{
 		{name: streambus, settings: "defaults, " + minISR, open: openCluster, kafka: true, sustained: true,
-			cluster: func() ([]harness.Command, error) { return harness.StreamBusCluster(p.streambus, replicas, minISR) }},
+			cluster: func() ([]harness.Command, error) {
+				return harness.StreamBusCluster(p.streambus, replicas, ours...)
+			}},
 		{name: "kafka", open: openCluster, kafka: true, sustained: true,
 			settings: "defaults, three nodes (KRaft, combined mode) with an inter-broker listener, " + minISR + " " + kafkaSettings,
-			cluster:  func() ([]harness.Command, error) { return harness.KafkaCluster(p.jars, replicas, minISR, offsets) }},
+			cluster: func() ([]harness.Command, error) {
+				return harness.KafkaCluster(p.jars, replicas, theirs...)
+			}},
 	}
 }
 
 // replicated warms up the clusters, and runs the replicated loads on them.
 func (s *suite) replicated(ctx context.Context) error {
 	for _, b := range withFlushing(s.brokers) {
-		for _, l := range slices.Repeat(replicatedLoads, replicatedWarmUps[b.name]) {
+		for _, l := range slices.Repeat(replicatedLoads[:2], replicatedWarmUps[b.name]) {
 			got, err := s.measureCluster(ctx, b, l, true)
 			if err != nil {
 				return err
@@ -69,6 +78,11 @@ func (s *suite) replicated(ctx context.Context) error {
 	for round := range s.count {
 		for i, l := range replicatedLoads {
 			s.announce(round, i, len(replicatedLoads), l.name)
+			if l.rate > 0 {
+				if err := s.floor(ctx, round, l); err != nil {
+					return err
+				}
+			}
 			for _, b := range interleaved(withFlushing(s.brokers), round) {
 				got, err := s.measureCluster(ctx, b, l, false)
 				if err != nil {
@@ -86,7 +100,7 @@ func (s *suite) replicated(ctx context.Context) error {
 func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bool) (got figures, err error) {
 	d := b.d.(*clusterDriver)
 	err = s.isolated(ctx, b, func(ctx context.Context) (err error) {
-		rate, duration := replicatedRate, l.rounds*s.round
+		rate, duration := l.rate, l.rounds*s.round
 		if warmUp {
 			rate, duration = 4*rate, 2*duration
 		} else if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
@@ -95,7 +109,7 @@ func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bo
 		if l.bytes > 0 {
 			got, err = b.fixedRate(ctx, replicatedPartitions, rate, l.bytes, duration)
 		} else {
-			got, err = s.fullSpeed(ctx, b, d)
+			got, err = s.fullSpeed(ctx, b, d, l)
 		}
 		if err == nil {
 			got["ISR"], err = d.smallestISR(ctx, b.topics[0])
@@ -108,22 +122,29 @@ func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bo
 	return got.of(l), nil
 }
 
-// fullSpeed produces -mib, and then syncs the file system. Each byte counts once, although three brokers store it.
-func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver) (figures, error) {
+// fullSpeed produces -mib, after -burst if the load is sustained, and then syncs the file system. Each byte counts
+// once, although three brokers store it.
+func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver, l load) (figures, error) {
 	topic, err := b.topic(ctx, replicatedPartitions)
 	if err != nil {
 		return nil, err
 	}
-	values, records, cost := harness.Values(recordBytes), int(s.bytes/recordBytes), s.startWriting()
-	elapsed, cpu, err := harness.Timed(b.nodes, func() error {
-		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(sent int) bool { return sent < records })
+	measure, burst := s.throughputOf(b, l, s.bytes)
+	values, cost := harness.Values(recordBytes), s.startWriting()
+	var measured time.Time
+	_, cpu, err := harness.Timed(b.nodes, func() error {
+		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(sent int) bool {
+			if int64(sent)*recordBytes == burst {
+				measured = time.Now()
+			}
+			return int64(sent)*recordBytes < burst+s.bytes
+		})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	mb := float64(s.bytes) / 1e6
-	got := figures{"produce": mb / elapsed.Seconds()}
+	got, mb := figures{measure: float64(s.bytes) / 1e6 / time.Since(measured).Seconds()}, float64(burst+s.bytes)/1e6
 	err = cost.finish(got, mb, cpu)
 	got["synced"] = mb / time.Since(cost.begin).Seconds()
 	return got, err

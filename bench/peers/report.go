@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 // figures holds one side's results for one round, keyed by "measure/driver" for short loads and "measure/load" for
@@ -51,6 +53,7 @@ var shortMeasures = []struct {
 
 // sustainedMeasures lists the sustained loads' metrics in output order. Each load has a subset.
 var sustainedMeasures = []measure{
+	{"burst", "MB_s", "more"}, {"sustained", "MB_s", "more"},
 	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"consume", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
 	{"ack-p99", "us", "less"}, {"delivered", "MB_s", "more"},
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
@@ -60,7 +63,7 @@ var sustainedMeasures = []measure{
 	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"}, {"ISR", "replicas", "more"},
 }
 
-// reportShort prints a line for each measure of each pair, or with peer=none if no peer has the measure.
+// reportShort prints a line for each round of each measure and pair, or with peer=none if no peer has the measure.
 func reportShort(out io.Writer, all results) error {
 	var text strings.Builder
 	for _, side := range []string{streambus, pageCache} {
@@ -78,20 +81,39 @@ func reportShort(out io.Writer, all results) error {
 	return err
 }
 
-// reportSustained prints a line for each metric of each load and each peer that has it, or with peer=none if no peer
-// does. The family Unflushed compares StreamBus and Kafka when neither flushes.
-func reportSustained(out io.Writer, all results) error {
+// reportSustained prints a line for each round of each metric, load and peer, or with peer=none if no peer has the
+// metric. The family Unflushed compares StreamBus and Kafka when neither flushes, and Stall attributes each side's worst
+// request.
+func reportSustained(out io.Writer, all results, tls bool) error {
 	all.derive()
 	var text strings.Builder
 	for _, l := range slices.Concat(loads, historyLoads, replicatedLoads) {
+		name := l.name
+		if tls {
+			name += "-tls"
+		}
 		for _, m := range sustainedMeasures {
+			if l.sustained && m.name == "synced" { // it would include the burst
+				continue
+			}
 			for _, c := range compareAll(all, streambus, []string{"kafka", kafkaFlush, device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
 				fmt.Fprintf(&text, "BenchmarkSustained/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
-					l.name, m.name, m.unit, m.better, c.peer, c.line)
+					name, m.name, m.unit, m.better, c.peer, c.line)
 			}
 			for _, c := range compareAll(all, pageCache, []string{"kafka"}, m.name+"/"+l.name) {
 				fmt.Fprintf(&text, "BenchmarkUnflushed/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
-					l.name, m.name, m.unit, m.better, c.peer, c.line)
+					name, m.name, m.unit, m.better, c.peer, c.line)
+			}
+		}
+		for _, side := range slices.Sorted(maps.Keys(all)) {
+			for _, got := range all[side] {
+				if got["worst-us/"+l.name] > 0 {
+					fmt.Fprintf(&text, "BenchmarkStall/load=%s/side=%s\t1", name, side)
+					for _, unit := range harness.StallUnits {
+						fmt.Fprintf(&text, "\t%.0f %s", got[unit+"/"+l.name], unit)
+					}
+					text.WriteByte('\n')
+				}
 			}
 		}
 	}
@@ -103,7 +125,7 @@ func reportSustained(out io.Writer, all results) error {
 func (r results) derive() {
 	for side, rounds := range r {
 		for round, got := range rounds {
-			if with, without := got["produce/tail"], got["produce/"+tailReference]; with > 0 && without > 0 {
+			if with, without := got["burst/tail"], got["burst/"+tailReference]; with > 0 && without > 0 {
 				got["retained/tail"] = with / without
 			}
 			if side == device || round >= len(r[device]) {
@@ -118,36 +140,28 @@ func (r results) derive() {
 	}
 }
 
-// comparison is the formatted result of one metric against one peer.
+// comparison is the formatted result of one round of a metric against one peer.
 type comparison struct{ peer, line string }
 
-// compareAll compares a side with each of the peers that has the metric. If none has it, the result is the side's own
-// median, with the peer "none".
+// compareAll compares each round of a side with each of the peers that has the metric. It omits a ratio to 0. If no peer
+// has the metric, the result is the side's own figures, with the peer "none".
 func compareAll(all results, side string, peers []string, key string) (list []comparison) {
 	for _, peer := range peers {
-		if line, ok := compare(all[side], all[peer], key); ok {
+		ours, theirs := paired(all[side], all[peer], key)
+		for i, ratio := range divided(ours, theirs) {
+			line := fmt.Sprintf("1\t%.5g streambus\t%.5g peer", ours[i], theirs[i])
+			if theirs[i] != 0 {
+				line += fmt.Sprintf("\t%.4g x-peer", ratio)
+			}
 			list = append(list, comparison{peer, line})
 		}
 	}
-	if ours, _ := paired(all[side], all[side], key); len(list) == 0 && len(ours) > 0 {
-		list = append(list, comparison{"none", fmt.Sprintf("%d\t%.5g streambus", len(ours), median(ours))})
+	if ours, _ := paired(all[side], all[side], key); len(list) == 0 {
+		for _, v := range ours {
+			list = append(list, comparison{"none", fmt.Sprintf("1\t%.5g streambus", v)})
+		}
 	}
 	return list
-}
-
-// compare formats the number of rounds, both sides' medians, and the median, minimum and maximum of their per-round
-// ratio. It omits the ratio if the peer's value is ever 0. ok is false if no round has the metric for both sides.
-func compare(ours, peer []figures, key string) (line string, ok bool) {
-	a, b := paired(ours, peer, key)
-	if len(a) == 0 {
-		return "", false
-	}
-	line = fmt.Sprintf("%d\t%.5g streambus\t%.5g peer", len(a), median(a), median(b))
-	if slices.Contains(b, 0) {
-		return line, true
-	}
-	x := divided(a, b)
-	return line + fmt.Sprintf("\t%.4g x-peer\t%.4g x-peer:min\t%.4g x-peer:max", median(x), slices.Min(x), slices.Max(x)), true
 }
 
 // paired returns a metric's values from the rounds in which both sides have it.
@@ -171,9 +185,4 @@ func divided(a, b []float64) []float64 {
 		}
 	}
 	return x
-}
-
-func median(v []float64) float64 {
-	s := slices.Sorted(slices.Values(v))
-	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // scenariosLoad stands for scenarioNames in -loads.
@@ -128,7 +129,7 @@ func reportScenarios(out io.Writer, names []string, all results) error {
 			fmt.Fprintf(&text, "BenchmarkScenarios/scenario=%s/broker=%s\t%d", name, side, len(rounds))
 			for _, unit := range scenarioUnits {
 				if values, _ := paired(rounds, rounds, unit+"/"+name); len(values) > 0 {
-					fmt.Fprintf(&text, "\t%.5g %s", median(values), unit)
+					fmt.Fprintf(&text, "\t%.5g %s", stats.Median(values), unit)
 				}
 			}
 			for _, verdict := range []string{"pass", "fail", "invalid"} {

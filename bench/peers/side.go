@@ -36,7 +36,21 @@ const (
 )
 
 // paths holds the locations of the programs, relative to the project root.
-type paths struct{ streambus, baseline, loadscript, jars, self string }
+type paths struct {
+	streambus, baseline, loadscript, jars, self string
+	certs                                       harness.Certificates // with -tls
+}
+
+// tlsSettings is printed above the results of -tls.
+const tlsSettings = "TLS 1.3 with AES-128-GCM on every listener, one P-256 certificate, mTLS between brokers and controllers"
+
+// kafkaTLS returns Kafka's TLS settings, if any. Java would choose AES-256, which costs more than Go's choice.
+func (p *paths) kafkaTLS(cluster bool) []string {
+	if p.certs == "" {
+		return nil
+	}
+	return append(p.certs.Settings(cluster), "ssl.cipher.suites=TLS_AES_128_GCM_SHA256", "listener.name.controller.ssl.client.auth=required")
+}
 
 // retentionCheck lets the segments of the steady load expire while it runs. The default is five minutes.
 const retentionCheck = "log.retention.check.interval.ms=1000"
@@ -45,19 +59,20 @@ const retentionCheck = "log.retention.check.interval.ms=1000"
 const kafkaSettings = harness.KafkaNoDelays + "; JVM " + harness.KafkaHeap + " " + harness.KafkaJVM
 
 func (p *paths) sides() []side {
+	ours, theirs := append(p.certs.Settings(false), retentionCheck), append(p.kafkaTLS(false), retentionCheck)
 	return []side{
 		{name: streambus, settings: "defaults, " + retentionCheck,
-			command: harness.StreamBus(p.streambus, retentionCheck), open: openKafka, kafka: true, sustained: true},
+			command: harness.StreamBus(p.streambus, ours...), open: openKafka, kafka: true, sustained: true},
 		{name: pageCache, settings: harness.PageCache + " " + retentionCheck,
 			command: harness.StreamBus(p.streambus, harness.PageCache, retentionCheck), open: openKafka, kafka: true},
 		{name: "kafka", settings: "defaults, one node (KRaft), " + retentionCheck + " " + kafkaSettings,
-			command: harness.Kafka(p.jars, retentionCheck), open: openKafka, kafka: true, sustained: true},
+			command: harness.Kafka(p.jars, theirs...), open: openKafka, kafka: true, sustained: true},
 		{name: kafkaFlush, settings: "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
 			command: harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck), open: openKafka, kafka: true},
 		{name: "nats", settings: "JetStream, file storage, defaults (a flush every 2 minutes)", command: p.nats(), open: openNATS},
 		{name: "nats-sync", settings: "JetStream, file storage, sync_interval: always", command: p.nats("always"), open: openNATS},
 		{name: baseline, settings: "another streambus program, defaults, " + retentionCheck,
-			command: harness.StreamBus(p.baseline, retentionCheck), open: openKafka, kafka: true, sustained: true},
+			command: harness.StreamBus(p.baseline, ours...), open: openKafka, kafka: true, sustained: true},
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 const (
@@ -64,8 +66,13 @@ func (s *suite) steady(ctx context.Context, b *broker, l load, d time.Duration) 
 		return nil, err
 	}
 	var received []time.Duration
+	var got figures
+	requests := l.requestsIn(d) * l.producers
 	elapsed, cpu, err := harness.Timed(b.nodes, func() (err error) {
-		received, err = f.run(ctx, l.requestsIn(d)*l.producers)
+		got, err = harness.WatchStalls(b.Dir, requests*l.batches/10, func(watch func(time.Duration)) (err error) {
+			received, err = f.run(ctx, requests, watch)
+			return err
+		})
 		if errors.Is(err, errOverloaded) {
 			return nil
 		}
@@ -74,9 +81,9 @@ func (s *suite) steady(ctx context.Context, b *broker, l load, d time.Duration) 
 	if err != nil {
 		return nil, err
 	}
-	got := overloaded()
+	maps.Copy(got, overloaded())
 	if received != nil {
-		got = endToEnd(received[len(received)/10:], d)
+		maps.Copy(got, endToEnd(received[len(received)/10:], d))
 	}
 	got["delivered"] = float64(f.delivered*l.records*valueBytes) / 1e6 / elapsed.Seconds()
 	got["cores"] = cpu.Seconds() / elapsed.Seconds()
@@ -110,7 +117,7 @@ func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
 // run sends the requests on schedule. It returns each batch's latency from the time that its request was due until the
 // consumer has it, in the order of the schedule. The first error closes all connections. A batch that takes longer
 // than overloadLatency ends the run with errOverloaded.
-func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, error) {
+func (f *steadyLoad) run(ctx context.Context, requests int, watch func(time.Duration)) ([]time.Duration, error) {
 	clock, err := harness.NewSchedule(f.period())
 	if err != nil {
 		return nil, err
@@ -142,6 +149,7 @@ func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, er
 	f.consumer.Each = func(partition int, b batch.Batch) {
 		i := f.position(f.index[harness.ProducerOf(b)], partition, b.BaseSequence())
 		received[i] = time.Since(clock.Due(i / f.batches))
+		watch(received[i])
 		f.delivered++
 		if received[i] > overloadLatency {
 			abort(errOverloaded)
@@ -158,22 +166,49 @@ func (f *steadyLoad) run(ctx context.Context, requests int) ([]time.Duration, er
 	return received, nil
 }
 
-// floor measures the least latency that the disk allows a steady load, as the side "device". On a file system without
-// O_DIRECT it skips that comparison.
-func (s *suite) floor(ctx context.Context, round int, l load) error {
+// floor measures the least latency that the machine allows: that of the device for a steady load, and that of the bare
+// server for a fixed rate. On a file system without O_DIRECT it skips that comparison.
+func (s *suite) floor(ctx context.Context, round int, l load) (err error) {
 	if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
 		return err
 	}
-	d := floorRounds * s.round
-	flushed, err := flushPaced(s.root, l.period(), l.requestsIn(d)*l.producers, int(l.requestRecords())*valueBytes)
+	side, d := device, floorRounds*s.round
+	var flushed []time.Duration
+	if l.mbps > 0 {
+		flushed, err = flushPaced(s.root, l.period(), l.requestsIn(d)*l.producers, int(l.requestRecords())*valueBytes)
+	} else {
+		side = bareSide
+		flushed, err = s.paceBare(l, d)
+	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		fmt.Fprintln(s.errs, "skipping the device:", err)
+		fmt.Fprintf(s.errs, "skipping the %s: %v\n", side, err)
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("device, load %s: %w", l.name, err)
+		return fmt.Errorf("%s, load %s: %w", side, l.name, err)
 	}
-	s.note(round, device, endToEnd(flushed[len(flushed)/10:], d).of(l))
+	s.note(round, side, endToEnd(flushed[len(flushed)/10:], d).of(l))
 	return nil
+}
+
+// paceBare runs a fixed-rate load on a bare server with the TLS and the replicas of the sides, and returns its latencies.
+func (s *suite) paceBare(l load, d time.Duration) (acks []time.Duration, err error) {
+	server, err := harness.StartBare(s.root, "127.0.0.1:0", 64<<20, s.certs, len(s.brokers[0].nodes))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, server.Close()) }()
+	c, err := harness.Dial(server.Addr)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = c.Close() }() // every response was read, or the run has failed
+	left := offeredFor(d, l.rate, l.bytes).Records
+	more := func() bool {
+		left--
+		return left >= 0
+	}
+	err = harness.PaceBare(c, l.rate, l.bytes, more, func(latency time.Duration) { acks = append(acks, latency) })
+	return acks, err
 }
 
 // endToEnd returns the percentiles of a run of duration d, whose latencies are in the order of time. It reorders them.
@@ -183,6 +218,6 @@ func endToEnd(all []time.Duration, d time.Duration) figures {
 	for i := range windows {
 		windows[i] = percentile(all[i*len(all)/len(windows):(i+1)*len(all)/len(windows)], 99)
 	}
-	return figures{"e2e-p99w": median(windows), "e2e-p50": percentile(all, 50), "e2e-p95": percentile(all, 95),
+	return figures{"e2e-p99w": stats.Median(windows), "e2e-p50": percentile(all, 50), "e2e-p95": percentile(all, 95),
 		"e2e-p99": percentile(all, 99), "e2e-p99.9": percentile(all, 99.9)}
 }

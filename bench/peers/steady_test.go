@@ -61,8 +61,8 @@ func TestTailIsRelatedToTheFloorOfItsRound(t *testing.T) {
 	err := reportSustained(&out, results{
 		streambus: {{"e2e-p99w/steady": 8}, {"e2e-p99w/steady": 12}},
 		device:    {{"e2e-p50/steady": 1, "e2e-p99w/steady": 5}, {"e2e-p50/steady": 3, "e2e-p99w/steady": 5}},
-	})
-	if want := "load=steady/measure=over-floor-ratio/better=less/peer=none\t2\t6 streambus\n"; err != nil || !strings.Contains(out.String(), want) {
+	}, false)
+	if want := "load=steady/measure=over-floor-ratio/better=less/peer=none\t1\t4 streambus\n"; err != nil || !strings.Contains(out.String(), want) {
 		t.Errorf("no %q in\n%s: %v", want, out.String(), err)
 	}
 }

@@ -57,6 +57,7 @@ func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, er
 		if err != nil {
 			return nil, 0, errors.Join(err, b.kill())
 		}
+		node.Addr = s.certs.Addr(node.Addr)
 		b.nodes = append(b.nodes, node)
 	}
 	begin := time.Now() // excludes formatting Kafka's directory
@@ -122,7 +123,7 @@ func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Conte
 
 // prepared runs work on a quiet disk.
 func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+40*s.round+time.Duration(s.bytes>>30)*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+40*s.round+time.Duration((s.bytes+s.burst)>>30)*time.Minute)
 	defer cancel()
 	err := bare.Flush(s.root)
 	if err == nil {

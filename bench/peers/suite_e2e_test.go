@@ -18,7 +18,7 @@ func TestSustainedLoads(t *testing.T) {
 	var out, errs bytes.Buffer
 	names := slices.DeleteFunc(loadNames(), func(name string) bool { return name == javaLoad })
 	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","),
-		"-mib", "16", "-round", "3ms", "-idle", "10ms", "-count", "1", "-fill=false", "-settle", "0", "none"}
+		"-mib", "16", "-burst", "16", "-round", "3ms", "-idle", "10ms", "-count", "1", "-fill=false", "-settle", "0", "none"}
 	if err := run(t.Context(), args, &out, &errs); err != nil {
 		t.Fatalf("%v\n%s", err, errs.String())
 	}
@@ -30,29 +30,31 @@ func TestSustainedLoads(t *testing.T) {
 		"load=memory/measure=RSS-loaded-MB/", "load=memory/measure=RSS-idle-MB/",
 		"load=steady/measure=e2e-p99.9-us/better=less/peer=device", "load=steady/measure=over-floor-ratio/",
 		"load=steady-wide/measure=e2e-p99w-us/better=less/peer=device", "load=steady-wide/measure=cores-cores/",
-		"load=history-1KB/measure=produce-MB_s/better=more/peer=new", "load=catch-up/measure=consume-MB_s/",
+		"load=history-1KB/measure=burst-MB_s/better=more/peer=new", "load=catch-up/measure=consume-MB_s/",
+		"load=sustained-stock/measure=sustained-MB_s/better=more/peer=device", "load=rate-1KiB/measure=e2e-p50-us/better=less/peer=bare-server",
 	} {
 		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
 	}
-	if !strings.Contains(out.String(), "\nBenchmarkUnflushed/load=stock/measure=produce-MB_s/") {
+	if !strings.Contains(out.String(), "\nBenchmarkUnflushed/load=stock/measure=burst-MB_s/") {
 		t.Errorf("no results without flushing in\n%s", out.String())
 	}
 }
 
-// TestReplicatedLoads runs the replicated loads on three StreamBus brokers at a tiny size.
+// TestReplicatedLoads runs the replicated loads on three StreamBus brokers with TLS, at a tiny size.
 func TestReplicatedLoads(t *testing.T) {
 	t.Setenv("TMPDIR", testenv.MemDir(t)) // a broker whose flush stalls is fenced, and leaves the ISRs
 	var out, errs bytes.Buffer
-	args := []string{"-bin", testenv.Bin(t), "-loads", replicatedLoad, "-mib", "16", "-round", "5ms", "-count", "1",
+	args := []string{"-bin", testenv.Bin(t), "-loads", replicatedLoad, "-tls", "-mib", "16", "-burst", "16", "-round", "5ms", "-count", "1",
 		"-fill=false", "-settle", "0", "none"}
 	if err := run(t.Context(), args, &out, &errs); err != nil {
 		t.Fatalf("%v\n%s", err, errs.String())
 	}
-	for _, want := range []string{"rate/measure=e2e-p99-us/", "bulk/measure=synced-MB_s/",
-		"bulk/measure=ISR-replicas/better=more/peer=none\t1\t3 streambus"} {
-		if !strings.Contains(out.String(), "\nBenchmarkSustained/load=replicated-"+want) {
+	const name = "Sustained/load=replicated-"
+	for _, want := range []string{name + "rate-tls/measure=e2e-p99-us/", name + "sustained-tls/measure=sustained-MB_s/",
+		name + "bulk-tls/measure=ISR-replicas/better=more/peer=none\t1\t3 streambus", "Stall/load=replicated-rate-tls/"} {
+		if !strings.Contains(out.String(), "\nBenchmark"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
 	}

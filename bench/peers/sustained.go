@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,12 +19,13 @@ type load struct {
 
 	shape           // of a bulk or steady load
 	divisor   int64 // a bulk load produces -mib / divisor; 0 means 1
+	sustained bool  // a bulk load is measured only after -burst; otherwise it is itself a burst
 	consumers int   // each reads all partitions at the tail
 	// small is the number of connections of an additional producer of single records. Kafka serves one request of a
 	// connection at a time, so only with many connections is its latency free of that queue.
 	small int
 
-	bytes int // record size of a fixed-rate load
+	rate, bytes int // records/s and record size of a fixed-rate load
 
 	mbps  int // offered MB/s of a steady load
 	cycle int // a steady load's segments roll and expire each time that it has written this many bytes; 0 means never
@@ -57,10 +59,13 @@ var loads = []load{
 	{name: "64KB", shape: mediumBatches},
 	{name: mixedLoad, shape: largeBatches, divisor: 2, small: 1},
 	{name: "stock", shape: stockBatches, small: 64},
+	{name: "sustained-1MB", shape: largeBatches, sustained: true},
+	{name: "sustained-64KB", shape: mediumBatches, sustained: true},
+	{name: "sustained-stock", shape: stockBatches, sustained: true},
 	{name: javaLoad, divisor: 2},
 	{name: catchUpLoad, shape: stockBatches, divisor: 2},
-	{name: "rate-1KiB", bytes: 1 << 10, rounds: steadyRounds},
-	{name: "rate-10KiB", bytes: 10 << 10, rounds: steadyRounds},
+	{name: "rate-1KiB", rate: harness.TargetRate, bytes: 1 << 10, rounds: steadyRounds},
+	{name: "rate-10KiB", rate: harness.TargetRate, bytes: 10 << 10, rounds: steadyRounds},
 	{name: "steady-light", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 20, rounds: steadyRounds},
 	{name: "steady", shape: shape{producers: 12, partitions: 16, records: 16, batches: 8}, mbps: 100, cycle: 512 << 20, rounds: steadyRounds},
 	{name: "steady-wide", shape: shape{producers: 12, partitions: 200, records: 16, batches: 20}, mbps: 200, rounds: steadyRounds},
@@ -116,7 +121,7 @@ func (s *suite) loadAll(ctx context.Context, round int, l load) error {
 	if l.name == memoryLoad {
 		return s.memory(ctx, round, l)
 	}
-	if l.mbps > 0 && s.runs(device, l) {
+	if l.rounds > 0 && s.runs(device, l) {
 		if err := s.floor(ctx, round, l); err != nil {
 			return err
 		}
@@ -179,8 +184,11 @@ func (s *suite) limits(ctx context.Context, round int) error {
 			return err
 		}
 		key := "synced/" + l.name
+		if l.sustained {
+			key = "sustained/" + l.name
+		}
 		raw[key] = throughput
-		if served[key], err = serveBare(ctx, s.root, l.shape, s.bytes); err != nil {
+		if served[key], err = serveBare(ctx, s.root, s.certs, l.shape, s.bytes); err != nil {
 			return fmt.Errorf("bare server, load %s: %w", l.name, err)
 		}
 	}
@@ -215,7 +223,7 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 		case l.records > 0:
 			got, err = s.bulk(ctx, b, l, bytes)
 		default:
-			got, err = b.fixedRate(ctx, harness.TargetPartitions, harness.TargetRate, l.bytes, d)
+			got, err = b.fixedRate(ctx, harness.TargetPartitions, l.rate, l.bytes, d)
 		}
 		return err
 	})
@@ -235,20 +243,40 @@ func (got figures) of(l load) figures {
 }
 
 func (b *broker) fixedRate(ctx context.Context, partitions, rate, bytes int, d time.Duration) (figures, error) {
-	_, received, cores, err := b.atRate(ctx, partitions, offeredFor(d, rate, bytes))
+	var received []time.Duration
+	var cores float64
+	offered := offeredFor(d, rate, bytes)
+	got, err := harness.WatchStalls(b.Dir, offered.Records/10, func(watch func(time.Duration)) (err error) {
+		offered.Watch = watch
+		_, received, cores, err = b.atRate(ctx, partitions, offered)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	got := endToEnd(received, d)
+	maps.Copy(got, endToEnd(received, d))
 	if slices.Max(received) > overloadLatency {
-		got = overloaded()
+		maps.Copy(got, overloaded())
 	}
 	got["cores"] = cores
 	return got, nil
 }
 
+// throughputOf returns the measure of a bulk load's throughput, and the bytes that precede the measured ones. A warm-up
+// needs none, and neither does a Kafka that flushes every batch.
+func (s *suite) throughputOf(b *broker, l load, bytes int64) (measure string, burst int64) {
+	switch {
+	case !l.sustained:
+		return "burst", 0
+	case b.name == kafkaFlush || bytes < s.bytes:
+		return "sustained", 0
+	}
+	return "sustained", s.burst
+}
+
 func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figures, error) {
-	f, err := newBulkLoad(ctx, b, l, bytes)
+	measure, burst := s.throughputOf(b, l, bytes)
+	f, err := newBulkLoad(ctx, b, l, burst, bytes)
 	if err != nil {
 		return nil, err
 	}
@@ -266,7 +294,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	mb := float64(f.bytes()) / 1e6
-	got := figures{"produce": mb / f.elapsed.Seconds()}
+	got := figures{measure: f.throughput()}
 	if l.small > 0 {
 		got["small-p50"], got["small-p99"] = percentile(f.smallAcks, 50), percentile(f.smallAcks, 99)
 	}
@@ -279,7 +307,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		err = cost.finish(got, mb, cpu)
 		got["synced"], got["ack-p99"] = mb/time.Since(cost.begin).Seconds(), percentile(f.acks, 99)
 		if b.name == kafkaFlush { // its batches are on disk when acknowledged; the small producer may take far longer
-			got["synced"] = got["produce"]
+			got["synced"] = got[measure]
 		}
 	}
 	return got, err

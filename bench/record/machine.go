@@ -2,9 +2,11 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,8 +15,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/cpufreq"
 )
 
 // configuration holds the "# key: value" lines above the results, in order.
@@ -60,10 +65,12 @@ func describe(ctx context.Context, dir string) *configuration {
 	c.set("cores", fmt.Sprint(runtime.NumCPU()))
 	c.set("memory", field("/proc/meminfo", "MemTotal"))
 	c.set("kernel", line("/proc/sys/kernel/osrelease"))
-	c.set("governor", governor("/sys/devices/system/cpu"))
-	m := mountOf(read("/proc/self/mountinfo"), dir)
+	c.set("governor", governor())
+	m := mount(*cmp.Or(checks.MountOf(dir), &procfs.MountInfo{}))
 	c.set("filesystem", m.describe())
+	c.set("journal", m.journal())
 	c.set("disk", m.disk())
+	c.set("fua", map[string]string{"0": "no", "1": "yes"}[line(filepath.Join(m.drive(), "queue", "fua"))])
 	if v := os.Getenv("STREAMBUS_BENCH_VOLUME"); v != "" { // set by bench/volume
 		c.set("volume", v)
 	}
@@ -123,66 +130,70 @@ func machine() string {
 }
 
 // governor returns the CPUs' frequency governors, or "none" without cpufreq.
-func governor(cpus string) string {
-	files, _ := filepath.Glob(filepath.Join(cpus, "cpu[0-9]*", "cpufreq", "scaling_governor")) // the pattern is valid
-	var names []string
-	for _, f := range files {
-		if g := line(f); g != "" && !slices.Contains(names, g) { // an offline CPU has none
-			names = append(names, g)
-		}
-	}
-	if len(names) == 0 {
-		return "none"
-	}
-	return strings.Join(names, ",")
-}
-
-// mount is one line of mountinfo.
-type mount struct{ device, point, options, fs, source string }
-
-// mountOf returns the mount with the longest mount point at or above dir.
-func mountOf(mountinfo, dir string) (best mount) {
-	if real, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = real
-	}
-	for l := range strings.Lines(mountinfo) {
-		before, after, ok := strings.Cut(l, " - ")
-		a, b := strings.Fields(before), strings.Fields(after)
-		if !ok || len(a) < 6 || len(b) < 2 {
-			continue
-		}
-		m := mount{device: a[2], point: a[4], options: a[5], fs: b[0], source: b[1]}
-		if len(b) > 2 {
-			m.options += "; " + b[2] // superblock options, such as discard
-		}
-		inside := m.point == "/" || dir == m.point || strings.HasPrefix(dir, m.point+"/")
-		if inside && len(m.point) >= len(best.point) { // a later mount on the same point shadows an earlier one
-			best = m
-		}
-	}
-	return best
-}
-
-func (m mount) describe() string {
-	if m.fs == "" {
+func governor() string {
+	state, err := cpufreq.Tree{Sys: "/sys"}.Read()
+	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%s on %s (%s)", m.fs, m.point, m.options)
+	names := map[string]bool{}
+	for _, p := range state.Policies {
+		names[p.Governor] = true
+	}
+	return cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ","), "none")
+}
+
+// mount is the mount of the measured directory, or the zero value if that is unknown.
+type mount procfs.MountInfo
+
+func (m mount) describe() string {
+	if m.FSType == "" {
+		return ""
+	}
+	list := func(options map[string]string) (all []string) {
+		for _, name := range slices.Sorted(maps.Keys(options)) {
+			all = append(all, strings.TrimSuffix(name+"="+options[name], "="))
+		}
+		return all
+	}
+	return fmt.Sprintf("%s on %s (%s; %s)", m.FSType, m.MountPoint, strings.Join(list(m.Options), ","), strings.Join(list(m.SuperOptions), ","))
+}
+
+// journal says whether the file system has a journal, or returns "" if that is unknown.
+func (m mount) journal() string {
+	if m.FSType != "ext4" {
+		return map[string]string{"xfs": "yes", "btrfs": "copy-on-write", "zfs": "copy-on-write", "tmpfs": "none"}[m.FSType]
+	}
+	device, _ := os.Readlink("/sys/dev/block/" + m.MajorMinorVer) // without it, the task is unknown
+	switch line(filepath.Join("/sys/fs/ext4", filepath.Base(device), "journal_task")) {
+	case "":
+		return ""
+	case "<none>":
+		return "none"
+	}
+	return "yes"
+}
+
+// drive returns the sysfs directory of the drive. Btrfs has a device number of its own, so the source comes first.
+func (m mount) drive() string {
+	source, _ := filepath.EvalSymlinks(m.Source) // a source such as /dev/root may not exist
+	for _, link := range []string{"/sys/class/block/" + filepath.Base(source), "/sys/dev/block/" + m.MajorMinorVer} {
+		sys, _ := filepath.EvalSymlinks(link)
+		for _, dir := range []string{sys, filepath.Dir(sys)} { // a partition uses its disk's queue
+			if line(filepath.Join(dir, "queue", "rotational")) != "" {
+				return dir
+			}
+		}
+	}
+	return ""
 }
 
 // disk describes the block device and its queue settings.
 func (m mount) disk() string {
-	if m.source == "" {
-		return ""
+	sys := m.drive()
+	if sys == "" {
+		return m.Source
 	}
-	sys, err := filepath.EvalSymlinks("/sys/dev/block/" + m.device)
-	if err != nil {
-		return m.source
-	}
-	if _, err := os.Stat(filepath.Join(sys, "queue")); err != nil {
-		sys = filepath.Dir(sys) // a partition uses its disk's queue
-	}
-	out := m.source + " " + line(filepath.Join(sys, "device", "model"))
+	out := m.Source + " " + line(filepath.Join(sys, "device", "model"))
 	for _, what := range []string{"rotational", "write_cache", "scheduler"} {
 		if v := line(filepath.Join(sys, "queue", what)); v != "" {
 			out += ", " + what + " " + v

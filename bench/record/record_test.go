@@ -20,40 +20,11 @@ func TestPreflightListsFailedChecks(t *testing.T) {
 	}
 }
 
-func TestMountOfFindsTheDeepest(t *testing.T) {
-	const info = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
-30 22 8:2 / /data rw,noatime shared:2 - xfs /dev/sdb rw
-31 22 0:5 / /data2 rw - tmpfs tmpfs rw
-nonsense
-32 30 8:3 / /data rw,discard - ext4 /dev/sdc rw
-`
-	for dir, want := range map[string]string{"/x": "/dev/sda1", "/data": "/dev/sdc", "/data/a": "/dev/sdc",
-		"/data2/b": "tmpfs", "/data3": "/dev/sda1"} {
-		if m := mountOf(info, dir); m.source != want {
-			t.Errorf("%s is on %q, want %q", dir, m.source, want)
+func TestJournalIsNeverGuessed(t *testing.T) {
+	for fs, want := range map[string]string{"xfs": "yes", "tmpfs": "none", "ext4": "", "": ""} {
+		if m := (mount{FSType: fs}); m.journal() != want || m.drive() != "" {
+			t.Errorf("%q without a device: journal %q, drive %q", fs, m.journal(), m.drive())
 		}
-	}
-	if m := mountOf("", "/x"); m.describe() != "" || m.disk() != "" {
-		t.Errorf("without mounts: %+v", m)
-	}
-}
-
-func TestGovernor(t *testing.T) {
-	dir := t.TempDir()
-	if g := governor(dir); g != "none" {
-		t.Errorf("a machine without cpufreq has %q", g)
-	}
-	for i, name := range []string{"performance", "performance", "powersave"} {
-		d := filepath.Join(dir, "cpu"+string(rune('0'+i)), "cpufreq")
-		if err := os.MkdirAll(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(d, "scaling_governor"), []byte(name+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if g := governor(dir); g != "performance,powersave" {
-		t.Errorf("got %q", g)
 	}
 }
 

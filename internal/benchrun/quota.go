@@ -44,6 +44,9 @@ func (q *Quota) Take(records, stored int64) bool {
 	return q.records.Add(-records)+records > 0 && q.space.Add(-stored)+stored > 0
 }
 
+// Exhaust takes the remaining space, so that the case is set up again before its next call.
+func (q *Quota) Exhaust() { q.space.Store(0) }
+
 // TakeUpTo takes the records of one pass over stored data, or those that are left, and returns their number. The duration
 // never cuts a pass short.
 func (q *Quota) TakeUpTo(records int64) int64 { return min(records, q.records.Add(-records)+records) }

@@ -53,7 +53,8 @@ type Case struct {
 type Baseline struct {
 	Name    string // its figures are NAME-…, and the ratios x-NAME…
 	Load    Load
-	Columns []Column // add to the usual ones, or replace those with the same units
+	Round   time.Duration // the default is the package's
+	Columns []Column      // add to the usual ones, or replace those with the same units
 }
 
 // Column compares the figure with the unit Of. Own and Ratio are the units of the baseline's figure and of the ratio.
@@ -85,6 +86,7 @@ func Run(b *testing.B, name string, setUp func(*Scope) Case) {
 		switch {
 		case Listing():
 		case InSuite():
+			r.space = 0 // each repetition of -count gets a new case
 			r.rounds(b).Report(b.ReportMetric)
 		default:
 			r.records(int64(b.N)).Report(b.ReportMetric)
@@ -114,17 +116,17 @@ func (r *runner) records(n int64) bare.Samples {
 func (r *runner) rounds(b *testing.B) bare.Samples {
 	s := bare.Samples{}
 	latencies := map[string]*bare.Histogram{} // by the prefix of their units
-	measure := func(side int, prefix string) *bare.Run {
-		run := r.measure(side, unlimited, Round)
+	measure := func(side int, prefix string, d time.Duration) *bare.Run {
+		run := r.measure(side, unlimited, d)
 		latencies[prefix] = cmp.Or(latencies[prefix], new(bare.Histogram))
 		latencies[prefix].Merge(&run.Latency)
 		return &run
 	}
 	for b.Loop() {
-		run := measure(subject, "")
+		run := measure(subject, "", Round)
 		r.add(s, run, suiteFigures(run))
 		for i, baseline := range r.Baselines {
-			baseline.Compare(s, run, measure(i, baseline.Name+"-"))
+			baseline.Compare(s, run, measure(i, baseline.Name+"-", cmp.Or(baseline.Round, Round)))
 		}
 	}
 	// Percentiles are taken over all rounds, since a median of rounds would hide a stall.

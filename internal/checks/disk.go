@@ -192,6 +192,9 @@ func (s system) fileSystem(dir string) []Result {
 	return []Result{kind, options}
 }
 
+// MountOf returns the mount that holds dir, or nil if that is unknown.
+func MountOf(dir string) *procfs.MountInfo { return system{root: "/"}.mountOf(dir) }
+
 // mountOf returns the mount with the longest mount point at or above dir. A later mount on the same point shadows
 // earlier ones.
 func (s system) mountOf(dir string) (best *procfs.MountInfo) {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -29,13 +30,15 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // BareServer is the baseline of every load that crosses a socket. It does the least that a durable broker must: it reads
 // each frame, computes its CRC, group-commits it to one file by direct I/O, and responds with an empty frame. It serves
-// reads from a cached file with sendfile. It has no protocol, partitions or index.
+// reads from a cached file with sendfile. It has no protocol, partitions or index. With replicas, it sends each group to
+// its followers before it writes it, and responds when all have flushed it.
 type BareServer struct {
 	Addr string
 
 	file      *DirectFile
 	fileBytes int64
 	cached    string
+	followers []*Conn
 	stop      context.CancelFunc
 	workers   *errgroup.Group
 
@@ -51,9 +54,9 @@ type bareGroup struct {
 	frames map[net.Conn]int
 }
 
-// StartBare starts a server at addr with its files in dir. After fileBytes it overwrites them, as a commit log does.
-// Errors: those of CreateDirect.
-func StartBare(dir, addr string, fileBytes int64) (_ *BareServer, err error) {
+// StartBare starts a server at addr with its files in dir. After fileBytes it overwrites them, as a commit log does. The
+// other replicas run in the same process. Errors: those of CreateDirect.
+func StartBare(dir, addr string, fileBytes int64, certs Certificates, replicas int) (_ *BareServer, err error) {
 	s := &BareServer{fileBytes: fileBytes, cached: filepath.Join(dir, "cached")}
 	s.changed.L = &s.mu
 	// A hole is read through the page cache like data, and costs no writes.
@@ -63,14 +66,14 @@ func StartBare(dir, addr string, fileBytes int64) (_ *BareServer, err error) {
 	if s.file, err = CreateDirect(dir, fileBytes, 2*bareGroupBytes); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", addr)
+	l, err := certs.listen(addr)
 	if err != nil {
 		s.file.Remove()
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.workers, ctx = errgroup.WithContext(ctx)
-	s.Addr, s.stop, s.next = l.Addr().String(), stop, s.newGroup(0)
+	s.Addr, s.stop, s.next = certs.Addr(l.Addr().String()), stop, s.newGroup(0)
 	context.AfterFunc(ctx, func() {
 		_ = l.Close()
 		s.mu.Lock()
@@ -78,6 +81,11 @@ func StartBare(dir, addr string, fileBytes int64) (_ *BareServer, err error) {
 		s.stopped = true
 		s.changed.Broadcast()
 	})
+	for range replicas - 1 {
+		if err := s.addFollower(ctx, dir, certs); err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+	}
 	s.workers.Go(s.commit)
 	s.workers.Go(func() error {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
@@ -87,6 +95,28 @@ func StartBare(dir, addr string, fileBytes int64) (_ *BareServer, err error) {
 		return nil
 	})
 	return s, nil
+}
+
+// addFollower starts another server, which ends with ctx.
+func (s *BareServer) addFollower(ctx context.Context, root string, certs Certificates) error {
+	dir, err := os.MkdirTemp(root, "follower-")
+	if err != nil {
+		return err
+	}
+	follower, err := StartBare(dir, "127.0.0.1:0", s.fileBytes, certs, 1)
+	if err != nil {
+		return err
+	}
+	s.workers.Go(func() error {
+		<-ctx.Done()
+		return errors.Join(follower.Close(), os.Remove(dir))
+	})
+	c, err := Dial(follower.Addr)
+	if err == nil {
+		context.AfterFunc(ctx, func() { _ = c.Close() })
+		s.followers = append(s.followers, c)
+	}
+	return err
 }
 
 // Close removes the server's files. It returns the server's first error, which has closed all connections.
@@ -176,13 +206,23 @@ func (s *BareServer) exchange(empty *bareGroup) bool {
 
 // commit writes, flushes and acknowledges a group at a time.
 func (s *BareServer) commit() error {
+	var frame []byte
 	for g := s.newGroup(1); s.exchange(&g); g.data = g.data[:0] {
 		pages := g.data[:disk.PageUp(int64(len(g.data)))]
 		if s.file.End+int64(len(pages)) > s.fileBytes {
 			s.file.End = 0
 		}
+		for _, c := range s.followers {
+			frame = append(binary.BigEndian.AppendUint32(frame[:0], uint32(len(g.data))), g.data...)
+			_, _ = c.Write(frame) // after an error, the read below fails too
+		}
 		if err := s.file.Append(pages); err != nil {
 			return err
+		}
+		for _, c := range s.followers {
+			if _, err := c.Frame(); err != nil {
+				return err
+			}
 		}
 		for c, n := range g.frames {
 			_, _ = c.Write(make([]byte, 4*n)) // n empty frames
@@ -190,4 +230,20 @@ func (s *BareServer) commit() error {
 		clear(g.frames)
 	}
 	return nil
+}
+
+// PaceBare sends records to a BareServer at a fixed rate while more returns true. It passes each latency, from the
+// scheduled time to the acknowledgement, to acked.
+func PaceBare(c *Conn, rate, recordBytes int, more func() bool, acked func(time.Duration)) error {
+	clock, err := NewSchedule(time.Second / time.Duration(rate))
+	if err != nil {
+		return err
+	}
+	defer clock.Close()
+	p := Producer{Requests: Prebuilt("t", 0, RandomBatch(1, recordBytes)), InFlight: 4096, AnyFrame: true}
+	failed := p.Run(c, func() (due time.Time, ok bool) {
+		due, err = clock.Next()
+		return due, err == nil && more()
+	}, acked)
+	return errors.Join(failed, err)
 }

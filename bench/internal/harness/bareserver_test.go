@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -17,7 +18,8 @@ func TestBareServerStoresBeforeItAcknowledges(t *testing.T) {
 		}
 	}
 	const fileBytes = 2 * disk.PageSize
-	s, err := StartBare(t.TempDir(), "127.0.0.1:0", fileBytes)
+	dir := t.TempDir()
+	s, err := StartBare(dir, "127.0.0.1:0", fileBytes, "", 3)
 	if errors.Is(err, errors.ErrUnsupported) {
 		t.Skip(err)
 	}
@@ -32,9 +34,13 @@ func TestBareServerStoresBeforeItAcknowledges(t *testing.T) {
 		check(err)
 		_, err = c.Frame()
 		check(err)
-		stored, err := os.ReadFile(s.file.Name())
-		if err != nil || len(stored) != fileBytes || !bytes.HasPrefix(stored[i%2*disk.PageSize:], requests()[4:]) {
-			t.Errorf("frame %d is not in its page of a file of %d bytes (%v)", i, len(stored), err)
+		followers, err := filepath.Glob(filepath.Join(dir, "*", "device"))
+		check(err)
+		for _, name := range []string{s.file.Name(), followers[0], followers[1]} {
+			stored, err := os.ReadFile(name)
+			if err != nil || len(stored) != fileBytes || !bytes.HasPrefix(stored[i%2*disk.PageSize:], requests()[4:]) {
+				t.Errorf("frame %d is not in its page of %s, which has %d bytes (%v)", i, name, len(stored), err)
+			}
 		}
 		if got, err := ReadBare(c, 300<<10); err != nil || got.Bytes != 300<<10 {
 			t.Errorf("a read returned %d bytes (%v)", got.Bytes, err)

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,8 +29,13 @@ func Values(bytes int) [][]byte {
 
 // NewClient returns a franz-go client that produces to the topic, by default without linger or compression.
 func NewClient(addr, topic string, opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
+	dial := func(ctx context.Context, network, host string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, host)
+		return Secure(addr, c), err
+	}
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.TrimPrefix(addr, overTLS)), kgo.Dialer(dial),
+		kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
 }
 
 // Produce sends values at full speed while more returns true, and returns their number when all are acknowledged.
@@ -73,7 +80,7 @@ func poll(ctx context.Context, client *kgo.Client, want int, each func(*kgo.Reco
 	return nil
 }
 
-// The load of the specification's latency targets, which the client suite and the comparison with Kafka both run.
+// The load of the latency targets, which the client suite and the comparison with Kafka both run.
 const (
 	TargetRate       = 10_000 // records/s
 	TargetPartitions = 4
@@ -83,6 +90,7 @@ const (
 type FixedRate struct {
 	Rate, Records int
 	Values        [][]byte
+	Watch         func(time.Duration) // if set, Offer also passes it the Age of each received record
 }
 
 // epoch is the origin of the scheduled times in values, on the monotonic clock.
@@ -146,8 +154,15 @@ func (p Pipeline) Offer(ctx context.Context, f FixedRate, sent, acked, received 
 			fail(err)
 		}
 	}
+	receive := func(r *kgo.Record) {
+		age := Age(r.Value)
+		received(age)
+		if f.Watch != nil {
+			f.Watch(age)
+		}
+	}
 	var consuming sync.WaitGroup
-	consuming.Go(func() { check(poll(ctx, p.consumer, f.Records, func(r *kgo.Record) { received(Age(r.Value)) })) })
+	consuming.Go(func() { check(poll(ctx, p.consumer, f.Records, receive)) })
 	promise := func(r *kgo.Record, err error) {
 		check(err)
 		acked(Age(r.Value))

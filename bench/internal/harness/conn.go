@@ -2,7 +2,6 @@ package harness
 
 import (
 	"bufio"
-	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -14,9 +13,6 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// OverTLS is the prefix of the address of a TLS listener.
-const OverTLS = "tls://"
-
 // Conn is a connection to a server. One goroutine may read while another writes.
 type Conn struct {
 	net.Conn
@@ -24,17 +20,13 @@ type Conn struct {
 	body []byte // of the last response
 }
 
-// Dial connects to addr, with TLS if it starts with OverTLS. It does not verify the certificate.
-func Dial(addr string) (_ *Conn, err error) {
-	var c net.Conn
-	if secure, ok := strings.CutPrefix(addr, OverTLS); ok {
-		c, err = tls.Dial("tcp", secure, &tls.Config{InsecureSkipVerify: true})
-	} else {
-		c, err = net.Dial("tcp", addr)
-	}
+// Dial connects to addr.
+func Dial(addr string) (*Conn, error) {
+	c, err := net.Dial("tcp", strings.TrimPrefix(addr, overTLS))
 	if err != nil {
 		return nil, err
 	}
+	c = Secure(addr, c)
 	return &Conn{Conn: c, in: bufio.NewReaderSize(c, 64<<10)}, nil
 }
 

@@ -50,8 +50,10 @@ func (f *DirectFile) Append(pages []byte) error {
 		return err
 	}
 	f.End += int64(len(pages))
-	return os.NewSyscallError("fdatasync", unix.Fdatasync(int(f.Fd())))
+	return fdatasync(f.File)
 }
+
+func fdatasync(f *os.File) error { return os.NewSyscallError("fdatasync", unix.Fdatasync(int(f.Fd()))) }
 
 // Remove ignores errors: the data is synced, and the directory is removed at the end in any case.
 func (f *DirectFile) Remove() { _, _, _ = f.arena.Free(), f.Close(), os.Remove(f.Name()) }

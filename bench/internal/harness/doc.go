@@ -3,10 +3,12 @@
 //
 //	brokers.go      the commands of StreamBus and Apache Kafka
 //	process.go      a running server: its directory, CPU time and memory
+//	tls.go          the certificates and TLS settings of all servers
 //	bareserver.go   the baseline server
 //	direct.go       a file that a baseline writes by direct I/O
 //	client.go       loads of a full client, at full speed and at a fixed rate
 //	schedule.go     the clock of an open loop
+//	stall.go        the probes that attribute the worst latency of an open loop
 //	conn.go         a raw connection, and the requests that set up a load
 //	produce.go      Produce requests, and a pipelining producer
 //	consume.go      a consumer that reads only batch headers

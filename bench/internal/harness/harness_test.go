@@ -77,3 +77,17 @@ func TestProducerLimitsRequestsInFlightAndStopsAtAnError(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlySimultaneousStallsExplainARequest(t *testing.T) {
+	between := func(from, to int64) span { return span{time.Unix(to, 0), time.Duration(to-from) * time.Second} }
+	for want, stalls := range map[time.Duration][]span{
+		0:   {between(0, 99), between(200, 900)},
+		30:  {between(50, 110), between(180, 250)},
+		50:  {between(110, 150), between(120, 160)},
+		100: {between(0, 300)},
+	} {
+		if got := between(100, 200).within(stalls); got != want*time.Second {
+			t.Errorf("%v cover %v, want %d s", stalls, got, want)
+		}
+	}
+}
