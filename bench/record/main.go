@@ -4,7 +4,7 @@
 //	go run ./bench/record -name storage [-record] [-durability fsync] -- <arguments of go test>
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
 //
-// Each suite's outputs for the current code are saved in bin/benchmarks, for reports, even if it fails part-way. The
+// Each suite's outputs for the current commit are saved in bin/benchmarks, for reports, even if it fails part-way. The
 // benchmarks get a temporary directory on a disk, which is removed afterwards; set TMPDIR to choose the disk to
 // measure. Use benchstat or tools/benchreport to evaluate the results.
 package main
@@ -168,15 +168,15 @@ func (q *request) save(output []byte, commit string, failure error, errs io.Writ
 	return err
 }
 
-// codeLines matches the lines of an output that identify the measured code.
-var codeLines = regexp.MustCompile(`(?m)^# commit: .*(\n# changes: .*)?`)
+// commitLine matches the commit of an output, without -dirty: changes that are undone must not have cost any rounds.
+var commitLine = regexp.MustCompile(`(?m)^# commit: [0-9a-f]+`)
 
 // replaceLast saves a suite's latest output. The previous one stays as NAME.earlier.txt or NAME.earlier-N.txt, so that
-// reports pool them, until the suite runs on other code.
+// reports pool them, until the suite runs on another commit.
 func (q *request) replaceLast(output []byte) error {
 	stem, previous := q.name+".earlier", []byte(read(q.lastFile()))
 	err := os.MkdirAll(q.last, 0o755)
-	if code := codeLines.Find(previous); code != nil && bytes.Equal(code, codeLines.Find(output)) {
+	if id := commitLine.Find(previous); id != nil && bytes.Equal(id, commitLine.Find(output)) {
 		_, err = keep(q.last, stem, previous)
 	} else {
 		outdated, _ := filepath.Glob(filepath.Join(q.last, stem+"*.txt")) // a bad pattern matches nothing

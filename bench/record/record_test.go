@@ -41,13 +41,13 @@ func TestResultsAreNeverOverwritten(t *testing.T) {
 	}
 }
 
-func TestEarlierOutputsStayUntilTheCodeChanges(t *testing.T) {
+func TestEarlierOutputsStayUntilTheCommitChanges(t *testing.T) {
 	q := request{name: "x", last: t.TempDir()}
-	for i, code := range []string{"a", "a", "a", "a-dirty\n# changes: 1", "a-dirty\n# changes: 1", "a-dirty\n# changes: 2"} {
+	for i, code := range []string{"a", "a", "a-dirty", "a", "b", "b"} {
 		output := "# commit: " + code + "\n" + strings.Repeat("BenchmarkX 1\n", i+1)
 		err := q.replaceLast([]byte(output))
 		files, _ := os.ReadDir(q.last)
-		if want := []int{1, 2, 3, 1, 2, 1}[i]; err != nil || len(files) != want || read(q.lastFile()) != output {
+		if want := []int{1, 2, 3, 4, 1, 2}[i]; err != nil || len(files) != want || read(q.lastFile()) != output {
 			t.Fatalf("run %d: %v, %v; want %d files", i, files, err, want)
 		}
 	}

@@ -50,7 +50,7 @@ func writeSummary(s set, width int, out io.Writer) error {
 	if len(required) > 0 {
 		text.WriteString("\n" + columns.Wrap("", "Measured on "+machines(s)+".", width))
 	}
-	_, err := io.WriteString(out, text.String()+"\n"+columns.Wrap("", tally(required, stretch), width))
+	_, err := io.WriteString(out, strings.TrimRight(text.String()+"\n"+columns.Wrap("", tally(required, stretch), width), "\n")+"\n")
 	return err
 }
 
