@@ -64,7 +64,7 @@ func document(dir string) (string, error) {
 	d := &doc{results: s, volume: volume}
 	d.b.WriteString("# Benchmarks\n")
 	d.paragraph("In each run, brokers and clients shared one machine: %s. Speed varies, so compare only figures of the same run. "+
-		"The commit beside a figure links to its result file, which names the machine.", machines(s))
+		"Each commit links to its result files.", machines(s))
 	d.paragraph("`make docs` generates this page, and `make benchmark-report FROM=bench/results` renders the full tables.")
 	required, stretch := checkTargets(s)
 	d.targets(required)
@@ -183,11 +183,11 @@ func machines(s set) string {
 		filesystem, _, _ := strings.Cut(c["filesystem"], " ")
 		one := fmt.Sprintf("%s with %s cores (%s), %.0f GiB of memory and %s (journal: %s, FUA: %s)", c["machine"], c["cores"],
 			c["processor"], kib/(1<<20), filesystem, cmp.Or(c["journal"], "unknown"), cmp.Or(c["fua"], "unknown"))
-		if !slices.Contains(all, one) {
+		if c["machine"] != "" && !slices.Contains(all, one) {
 			all = append(all, one)
 		}
 	}
-	return strings.Join(all, ", or ")
+	return cmp.Or(strings.Join(all, ", or "), "an unknown machine")
 }
 
 // sweep embeds the chart that `make benchmark-sweep RECORD=1` has written with the newest points.

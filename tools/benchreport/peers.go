@@ -70,9 +70,8 @@ var durabilities = []durability{
 
 const (
 	kafkaTitle = "How does it compare with Kafka?"
-	ratioNote  = "A ratio is the median of the ratios within rounds, so it can differ from the ratio of the two medians."
-	kafkaNote  = "Both are warm, and latencies are end-to-end. Figures are medians of interleaved rounds. " + ratioNote +
-		" Their range is in parentheses. A side is better only if it won every round by over 1%, and overloaded if it fell 4 s behind. " +
+	kafkaNote  = "Both are warm, and latencies are end-to-end. Figures are medians of interleaved rounds, and ratios are taken " +
+		"within a round, with their range. A side is better only if it won every round by over 1%, and overloaded if it fell 4 s behind. " +
 		"A burst goes to an idle broker, which can absorb it faster than it sustains."
 )
 

@@ -36,13 +36,13 @@ func galleries(s set, required []targetCheck) []gallery {
 	}
 
 	kafka := gallery{Title: "StreamBus / Kafka", Hint: "Right of the mark, StreamBus is better. A coloured side won every round." + axis}
-	bare := gallery{Title: "StreamBus / a bare program", Hint: "The mark is a program that does only the I/O." + axis}
+	bare := gallery{Title: "StreamBus / a bare program", Hint: "The mark is a program that does only the I/O, and left of it is slower." + axis}
 	var compared answer
 	compared.compare(s, "")
 	for _, p := range compared.Parts {
 		kafka.add(ratioPlot(p.Table.Title, p.rows, 30))
 	}
-	bare.add(ratioPlot("", hardwareRows(s), 4))
+	bare.add(ratioPlot("", hardwareRows(s), 8))
 	latency := gallery{"Latency percentiles", "Each point is the median of the rounds. The scale is logarithmic.", latencyCharts(s)}
 	return slices.DeleteFunc([]gallery{goals, kafka, bare, latency}, func(g gallery) bool { return len(g.Charts) == 0 })
 }

@@ -28,8 +28,8 @@ func TestASecondRecordingCannotHideAFirst(t *testing.T) {
 		{"commit: a-dirty", "commit: a-dirty", replaced},
 	} {
 		dir := t.TempDir()
-		record(t, dir, "first.txt", "2026-01-01T00:00:00Z", c.first, slow)
-		second := record(t, dir, "a-second.txt", "2026-01-02T00:00:00Z", c.second, "journal: none", fast)
+		record(t, dir, "first.txt", "2026-01-01T00:00:00Z", c.first, "machine: m", slow)
+		second := record(t, dir, "a-second.txt", "2026-01-02T00:00:00Z", c.second, "machine: m", "journal: none", fast)
 		page := pageOf(t, dir)
 		wantAll(t, page, c.want, "journal: none")
 		if kept := c.want != replaced; strings.Contains(page, "first.txt") != kept || strings.Contains(page, "| disk | 400 ms |") != kept {

@@ -49,7 +49,7 @@ func scenarioRows(s set) (rows []tableRow, note string) {
 	}
 	config := rows[0].from.config
 	note = fmt.Sprintf("Each scenario runs at its default rate for %s. StreamBus flushes before it acknowledges, and Kafka does not. "+
-		"Latency is end-to-end, and in an invalid round it includes loadscript's own delay. A failed round missed its script's looser thresholds", config["round"])
+		"Latency is end-to-end, and in an invalid round it includes loadscript's own delay", config["round"])
 	if outcome, _, _ := strings.Cut(config["warm-up-kafka"], ";"); outcome != "" {
 		note += ". Kafka's warm-up: " + outcome
 	}

@@ -242,5 +242,5 @@ func (d *doc) stretchGoals(stretch []targetCheck) {
 	}
 }
 
-const stretchNote = "They go beyond the performance targets, and are judged on the rounds of their suites. " +
-	"Kafka has its defaults, and does not flush. " + ratioNote
+const stretchNote = "They go beyond the performance targets, and are met only if every round meets them. " +
+	"Kafka has its defaults."
