@@ -13,7 +13,7 @@ var phrases = map[string]string{
 	"durability=fsync": "flushed", "durability=interval": "flushed periodically", "durability=page-cache": "not flushed",
 	"io=uring": "io_uring", "io=sync": "system calls", "codec=none": "uncompressed", "rate=half": "half load",
 	"release=this": "this build", "rate": "VALUE records/s", "record": "VALUE records", "bytes": "VALUE B records",
-	"batch": "VALUE batches", "GiB": "VALUE GiB",
+	"batch": "VALUE batches", "GiB": "VALUE GiB", "security=tls": "TLS", "load": "VALUE", "side": "VALUE",
 	"api": "VALUE", "broker": "VALUE", "client": "VALUE", "codec": "VALUE", "event": "VALUE", "scenario": "VALUE",
 }
 

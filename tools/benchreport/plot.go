@@ -107,12 +107,12 @@ func (p *plot) axis() (place func(float64) float64, logarithmic bool) {
 // percentiles are those that have targets.
 var percentiles = []string{"p50", "p95", "p99", "p99.9"}
 
-// curves draws latency in µs by percentile, from 100 µs to 1 s. It returns "" unless the first side has all percentiles.
+// curves draws latency in µs by percentile, from 100 µs to 10 s. It returns "" unless the first side has all percentiles.
 func curves(title string, sides []labelled, at func(side, percentile string) float64) string {
 	var b strings.Builder
 	x := func(i int) int { return 18 + 25*i }
-	y := func(us float64) float64 { return 110 - 25*(min(max(math.Log10(us), 1.8), 6.2)-2) }
-	for us := 100.0; us <= 1e6; us *= 10 {
+	y := func(us float64) float64 { return 110 - 20*(min(max(math.Log10(us), 1.8), 7.2)-2) }
+	for us := 100.0; us <= 1e7; us *= 10 {
 		fmt.Fprintf(&b, `<text y="%.0f" dy="4" opacity=".6">%s</text><line x1="14%%" x2="97%%" y1="%.0[1]f" y2="%.0[1]f" `+
 			`stroke="currentColor" opacity=".12"/>`, y(us), duration(us*1e3))
 	}

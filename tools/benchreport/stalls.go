@@ -33,7 +33,7 @@ var stallHeadings = []string{"", "held by", "latency", "max flush", "timer delay
 func stallRows(s set) (rows []tableRow) {
 	for _, r := range s {
 		if _, probed := r.values["worst-us"]; probed || strings.HasPrefix(r.name, "Targets/rate=") {
-			cells := []string{describeName(r.tail()), heldBy(r.values)}
+			cells := []string{strings.Replace(describeName(strings.TrimPrefix(r.tail(), "rate=10000/")), " records", "", 1), heldBy(r.values)}
 			for _, unit := range stallUnits[:4] {
 				cells = append(cells, r.figure(unit))
 			}

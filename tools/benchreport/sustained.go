@@ -22,7 +22,7 @@ var (
 		{"history-1MB", "1 MB batches after other loads"}, {"history-64KB", "64 KB batches after other loads"},
 		{"history-stock", "Default batches after other loads"}, {"history-1KB", "1 KB batches after other loads"},
 		{"replicated-rate", "Three replicas at 500 records/s"}, {"replicated-bulk", "Three replicas at full speed"},
-		{"replicated-sustained", "Three replicas at full speed"},
+		{"replicated-sustained", "Three replicas without a pause"},
 	}
 	sustainedMeasures = []labelled{
 		{"produce-MB_s", "throughput"}, {"burst-MB_s", "throughput"}, {"sustained-MB_s", "throughput"},

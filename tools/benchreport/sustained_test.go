@@ -29,6 +29,17 @@ func TestSustainedTargets(t *testing.T) {
 	}
 }
 
+// The tables group loads by their titles, so a burst would overwrite a sustained load with the same title.
+func TestLoadsHaveDistinctTitles(t *testing.T) {
+	seen := map[string]bool{}
+	for _, l := range sustainedLoads {
+		if seen[l.title] {
+			t.Errorf("two loads are called %q", l.title)
+		}
+		seen[l.title] = true
+	}
+}
+
 func TestAnOverloadedPeerGivesNoRatio(t *testing.T) {
 	file := record(t, t.TempDir(), "p.txt", "2026-01-01T00:00:00Z",
 		sustainedBench+"steady-wide/measure=e2e-p99-us/better=less/peer=kafka 3 900000 streambus +Inf peer 0 x-peer")
