@@ -30,7 +30,7 @@ const (
 // script joins the blocks into one shell script.
 func script(name, repo string, all []block, slow bool) string {
 	var s strings.Builder
-	s.WriteString("set -eu -o pipefail\nbackground= others=\n" +
+	s.WriteString("set -eu -o pipefail\nbackground= others= guide_dir=$PWD\n" +
 		"bin/preflight() { command bin/preflight \"$@\" || test $? = 1; }\n" + // the host need not pass its checks
 		"runs() { jobs -pr | grep -qx $1; }\n" + // the PID of an exited process may have been reused
 		"trap 'for p in $background; do if runs $p; then kill -TERM $p; wait $p || true; fi; done\n" +
@@ -64,8 +64,8 @@ func script(name, repo string, all []block, slow bool) string {
 		}
 		text := b.text
 		if b.prints != "" {
-			text = fmt.Sprintf("code=0\n{\n%s} >block-%d.log 2>&1 || code=$?\ncat block-%[2]d.log\n"+
-				"grep -qF -- %s block-%[2]d.log\n[ $code = 0 ] || exit $code\n", text, b.line, quote(b.prints))
+			text = fmt.Sprintf("code=0\n{\n%s} >\"$guide_dir\"/block-%d.log 2>&1 || code=$?\ncat \"$guide_dir\"/block-%[2]d.log\n"+
+				"grep -qF -- %s \"$guide_dir\"/block-%[2]d.log\n[ $code = 0 ] || exit $code\n", text, b.line, quote(b.prints))
 		}
 		if b.repo {
 			text = "cd " + quote(repo) + "\n" + text
