@@ -125,7 +125,7 @@ func (a *applier) replayFrames(ctx context.Context) error {
 			}
 		}
 		return ctx.Err()
-	})
+	}, "replaying the commit log", "total_bytes", int64(a.framesEnd-from.LSN))
 	if err == nil && read.End != a.framesEnd {
 		err = fmt.Errorf("%w: it was readable up to LSN %d, and then only up to LSN %d; check the disk", commit.ErrCorrupt, a.framesEnd, read.End)
 	}

@@ -14,8 +14,19 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// replay makes one pass over the frames above a checkpoint.
-func (o *Options) replay(c *commit.Checkpoint, each func(commit.LSN, []commit.Entry) error) (commit.Recovered, error) {
+// progressBytes is how much of the commit log a pass reads between two log lines.
+const progressBytes = 256 << 20
+
+// replay makes one pass over the frames above a checkpoint. It logs its progress with the given message and attributes.
+func (o *Options) replay(c *commit.Checkpoint, apply func(commit.LSN, []commit.Entry) error, message string, attrs ...any) (commit.Recovered, error) {
+	var logged int64
+	each := func(at commit.LSN, entries []commit.Entry) error {
+		if done := int64(at - c.LSN); o.Logger != nil && done-logged >= progressBytes {
+			logged = done
+			o.Logger.Info(message, append([]any{"dir", o.Dir, "done_bytes", done}, attrs...)...)
+		}
+		return apply(at, entries)
+	}
 	if o.Salvage.CommitLog {
 		return commit.Salvage(o.FS, o.file(logdir.CommitDir), c, each)
 	}
@@ -29,7 +40,7 @@ func (s *survey) readFrames(ctx context.Context) (err error) {
 			return err
 		}
 		return s.frame(at, entries)
-	})
+	}, "verifying the commit log")
 	s.framesEnd = s.End
 	if errors.Is(err, commit.ErrCorrupt) {
 		s.defect, s.why = BadCommitLog, err

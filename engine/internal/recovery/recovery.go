@@ -38,7 +38,7 @@ type Options struct {
 	Salvage  Salvage
 	Live     bool             // an engine is running, so Survey does not look beyond the ends that the commit log records
 	Replayed func(frames int) // called periodically by Apply with the number of frames replayed; may be nil
-	Logger   *slog.Logger     // for Apply
+	Logger   *slog.Logger     // Apply needs it; Survey logs only its progress
 
 	// suffix selects another file than the checkpoint itself, for a survey that tests the copy.
 	suffix string
