@@ -109,9 +109,10 @@ func (b *Broker) openEngine(ctx context.Context) (err error) {
 	b.engine, err = engine.Open(ctx, engine.Options{
 		Replayed: b.health.Replayed,
 		Dir:      c.DataDir(), FS: b.o.FS, IO: c.Value("disk.io").Raw, Logger: b.o.Logger, ReserveBytes: reserve,
-		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
+		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: commitFiles(c),
 		CommitInitialBytes: c.Long("commit.log.initial.file.bytes") &^ 4095,
-		TidyInterval:       retentionInterval(c), Failpoints: b.failpoints.Disk(), Now: b.now,
+		BurstTime:          burstTime(c), BurstBytes: b.memory.Limit / burstMemoryDivisor,
+		TidyInterval: retentionInterval(c), Failpoints: b.failpoints.Disk(), Now: b.now,
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), ColdReadBytes: b.memory.ColdReads,
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
@@ -127,6 +128,26 @@ func (b *Broker) openEngine(ctx context.Context) (err error) {
 	}
 	b.descriptors = descriptors.New(b.capacity, b.engine, func() (string, int) { return b.topics.MostSegments() }, b.o.Logger)
 	return nil
+}
+
+// burstMemoryDivisor gives the part of the memory limit that bounds a burst. The engine leaves about half of that as dirty
+// pages, and Linux by default starts its own write-back when a tenth of the memory is dirty.
+const burstMemoryDivisor = 5
+
+// burstTime returns engine.Options.BurstTime, whose values for the default and for never are the reverse of the setting's.
+func burstTime(c *config.Config) time.Duration {
+	if c.Long("commit.log.burst.ms") < 0 {
+		return 0
+	}
+	return cmp.Or(millis(c, "commit.log.burst.ms"), -1)
+}
+
+// commitFiles returns engine.Options.CommitFiles. Only an explicit setting keeps the commit log from growing for a burst.
+func commitFiles(c *config.Config) int {
+	if c.Value("commit.log.files").Source == config.Default {
+		return 0
+	}
+	return c.Int("commit.log.files")
 }
 
 // openPartitions opens the metadata and the topics, and admits further ones within the capacity.

@@ -53,7 +53,7 @@ func (c *checkpoints) amend(l *Log) (done bool, err error) {
 		return false, nil
 	}
 	s.Unflushed = e.staysUnflushed(s.ID)
-	err = c.persist([]checkpointWork{work}, func() error {
+	err = c.persist([]checkpointWork{work}, never, func() error {
 		others := slices.DeleteFunc(a.amendment.Logs, func(old commit.LogState) bool { return old.ID == s.ID })
 		a.amendment.Logs, a.absent = append(others, s), false
 		for _, name := range commit.WithCopy(c.file()) {

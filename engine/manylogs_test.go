@@ -118,8 +118,8 @@ func TestACheckpointOfASmallCommitLogDoesNotWait(t *testing.T) {
 		x.appendUntil(func() bool { return x.batches == 400 })
 		x.e.checkpoints.request()
 		synctest.Wait()
-		if written, _ := x.writtenBytes(); written < 4e6 || x.e.committer.Short() {
-			t.Errorf("the checkpoint has written %d bytes; urgent: %t", written, x.e.committer.Short())
+		if written, _ := x.writtenBytes(); written < 4e6 || x.e.committer.Share() != pace.Usual {
+			t.Errorf("the checkpoint has written %d bytes, with a share of %+v", written, x.e.committer.Share())
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"time"
@@ -22,10 +23,14 @@ type Options struct {
 	Failpoints      *disk.Failpoints // wraps the disk, to test callers against a slow or full one; default none, at no cost
 	Logger          *slog.Logger     // default: discard
 	CommitFileBytes int64            // largest size of a commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
-	CommitFiles     int              // maximum number of commit-log files; default 4, minimum 2
+	CommitFiles     int              // maximum number of commit-log files, at least 2; default 4, and more for a burst
 	GroupBytes      int              // maximum size of one group commit; default 32 MiB
 	// size of the first commit-log files, with the same constraints; they grow with the load; default CommitFileBytes
 	CommitInitialBytes int64
+	// While commits queue, the write-back of segments waits for up to BurstTime; default 5 s on a local SSD only; -1 = never
+	BurstTime time.Duration
+	// It also resumes when the burst has filled half of the commit log, or half of BurstBytes; default 4 GiB
+	BurstBytes int64
 	// a log's portion of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
 	WriteOnceBytes int64
 	Disk           DiskLimits // default: estimated; see also SetDiskLimits
@@ -50,6 +55,8 @@ type Options struct {
 	// free space kept for LogOptions.Reserve and Metadata, and for freeing space (ErrFull); default 64 MiB; -1 = none
 	ReserveBytes int64
 
+	commitLogGrows bool // CommitFiles was not set
+
 	retryBackoff time.Duration // backoff between retries while a resource is exhausted; default 1 s
 
 	closeTimeout time.Duration // how long Close waits for an exhausted resource; default 10 s
@@ -67,7 +74,9 @@ func (o *Options) defaults() {
 	setDefault(&o.CommitFileBytes, 256<<20)
 	setDefault(&o.CommitInitialBytes, o.CommitFileBytes)
 	o.CommitInitialBytes = min(o.CommitInitialBytes, o.CommitFileBytes)
+	o.commitLogGrows = o.commitLogGrows || o.CommitFiles == 0
 	setDefault(&o.CommitFiles, 4)
+	setDefault(&o.BurstBytes, 4<<30)
 	setDefault(&o.GroupBytes, 32<<20)
 	setDefault(&o.WriteOnceBytes, 256<<10)
 	setDefault(&o.QueueBytes, 64<<20)
@@ -90,6 +99,10 @@ func (o *Options) defaults() {
 	}
 	o.Now = func() time.Time { return wall().Round(0) } // strip the monotonic reading, which would hide clock jumps
 	o.ReserveBytes = max(o.ReserveBytes, 0)
+}
+
+func (o *Options) burstLimits() commit.BurstLimits {
+	return commit.BurstLimits{Time: cmp.Or(o.BurstTime, defaultBurstTime), Bytes: o.BurstBytes, Grows: o.commitLogGrows, AnyDisk: o.BurstTime > 0}
 }
 
 func setDefault[T int | int64 | time.Duration](p *T, v T) {

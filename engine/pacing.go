@@ -8,25 +8,30 @@ import (
 	"github.com/streambus/streambus/engine/internal/pace"
 )
 
-// urgency tells the pacer when background I/O must not wait.
-type urgency struct {
+// shares tells the pacer how much of the disk each background task gets.
+type shares struct {
 	e       *Engine
 	checked atomic.Int64 // when the free space was read, by Volume.Elapsed; 0: never
 	short   atomic.Bool  // what that showed
 }
 
-func (u *urgency) of(t pace.Task) bool {
+func (u *shares) of(t pace.Task) pace.Share {
 	switch t {
 	case pace.WriteBack, pace.Checkpoint: // a checkpoint also lets expired segments be deleted
-		return u.e.checkpoints.awaited.Load() > 0 || u.e.committer.Short() || u.spaceIsShort()
+		if u.e.checkpoints.awaited.Load() > 0 || u.spaceIsShort() {
+			return pace.Urgent
+		}
+		return u.e.committer.Share()
 	case pace.Seal, pace.Delete, pace.Upload: // sealing frees preallocated space, and uploads let segments expire
-		return u.spaceIsShort()
+		if u.spaceIsShort() {
+			return pace.Urgent
+		}
 	}
-	return false
+	return pace.Usual
 }
 
 // spaceIsShort reports whether the disk is full, or the current load would fill it soon.
-func (u *urgency) spaceIsShort() bool {
+func (u *shares) spaceIsShort() bool {
 	e := u.e
 	now := e.vol.Elapsed()
 	if last := time.Duration(u.checked.Load()); last == 0 || now-last >= spaceCheckInterval {

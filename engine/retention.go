@@ -45,6 +45,7 @@ func (x *housekeeper) run() {
 			e.clock.watch()
 			_ = e.clock.save() // the volume reports the error
 			e.vol.KeepBallast()
+			e.committer.FitDisk()
 		}
 	}
 }

@@ -74,6 +74,7 @@ type Stats struct {
 
 	BehindBytes, BehindLimitBytes int64 // acknowledged but not yet in segments; commits wait beyond the limit
 	ReplayBytes                   int64 // commit-log bytes since the last checkpoint, which crash recovery would read
+	CommitRoomBytes               int64 // that the commit log can take before commits wait for a checkpoint
 
 	BehindBusy time.Duration // time that the one write-behind goroutine has spent writing
 
@@ -129,7 +130,8 @@ func (e *Engine) Stats() Stats {
 	s := Stats{
 		Logged: committed(logged), Unlogged: committed(e.unlogged.Counts()), QueueLimitBytes: e.o.QueueBytes,
 		BufferedOnceBytes: e.count.buffered.Load(), DirectBytes: e.count.direct.Load(),
-		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered, BehindBusy: time.Duration(e.writeBehind.busy.Load()),
+		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered, CommitRoomBytes: logged.Room,
+		BehindBusy:  time.Duration(e.writeBehind.busy.Load()),
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),
 		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(),

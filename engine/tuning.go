@@ -35,6 +35,9 @@ const (
 	spaceCheckInterval = 100 * time.Millisecond
 )
 
+// defaultBurstTime is for how long a local SSD absorbs a burst. At 500 MB/s, that is about when half of the commit log is full.
+const defaultBurstTime = 5 * time.Second
+
 // Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
 const minPlacedPortions, maxPlacedPortions = 16, 512
 

@@ -117,8 +117,10 @@ func (p *logSegment) catchUp(wait func(n int) error) (left int64, err error) {
 
 // pieceBytes returns how many bytes a checkpoint or a seal should have in flight.
 func (e *Engine) pieceBytes() int64 {
-	if e.urgency.of(pace.WriteBack) {
+	share := e.shares.of(pace.WriteBack)
+	if share.IsUrgent() {
 		return urgentPiece
 	}
-	return min(max(e.pacer.Load()/int64(time.Second/pieceTime), writeBackPiece), urgentPiece)
+	rate := float64(e.pacer.Load()) * max(share.Factor, 1)
+	return int64(min(max(rate*pieceTime.Seconds(), writeBackPiece), urgentPiece))
 }

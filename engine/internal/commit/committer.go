@@ -43,8 +43,7 @@ type Placement struct {
 	Syncs    []disk.SyncOp // for the writes that are not durable by themselves
 }
 
-// Options configures a Committer. All fields but InitialBytes are required, except that an unlogged Committer needs only GroupBytes,
-// QueueBytes and Target.
+// Options configures a Committer. An unlogged Committer needs only GroupBytes, QueueBytes and Target.
 type Options struct {
 	FS           disk.FS
 	Dir          string // the "commit" directory
@@ -54,6 +53,8 @@ type Options struct {
 	GroupBytes   int    // maximum batch bytes in a group, unless a single batch is larger
 	QueueBytes   int64  // maximum queued bytes
 	Placing      bool   // Target may place batches. Releases before file version 3 cannot read such a log
+
+	Burst BurstLimits
 
 	// Direct lets frames bypass the page cache. DirectRefused, which may be nil, is called if the file system
 	// then refuses one.
@@ -91,6 +92,7 @@ type Committer struct {
 	closing bool
 	markDue bool
 	delay   delay // of the next group
+	burst   burst
 	err     error // the first error (C4)
 
 	waitTimer *time.Timer // reused, because on a fast disk up to a thousand groups per second wait
@@ -147,6 +149,7 @@ type Counts struct {
 	Busy            time.Duration   // time to flush and publish all groups
 	Queued          int64           // bytes admitted but not yet reported as flushed
 	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
+	Room            int64           // bytes that it can still take before it must wait for a checkpoint
 
 	GroupLimit  int64  // the current size of a full group
 	FileBytes   int64  // see Committer.FileBytes
@@ -169,18 +172,14 @@ func (c *Committer) Counts() Counts {
 		Delayed: c.count.delayed.Load(), LinkedSyncs: c.count.linkedSyncs.Load(), Busy: time.Duration(c.count.busy.Load()),
 	}
 	if c.logged() {
-		n.Uncovered = max(int64(c.durable.Load()-c.covered.Load()), 0)
+		l := c.fill()
+		n.Uncovered, n.Room = l.debt, l.room
 	}
 	return n
 }
 
-// Room returns how many more bytes the commit log takes before it must wait for a checkpoint. Any goroutine may call it.
+// Room returns how many more bytes the commit log takes without growing for a burst. Any goroutine may call it.
 func (c *Committer) Room() int64 { return c.files.room(c.Durable()) }
-
-// Short reports whether the commit log is more than two thirds full, or waits for a file. Any goroutine may call it.
-func (c *Committer) Short() bool {
-	return c.files.awaited.Load() || int64(c.durable.Load()-c.covered.Load()) > 2*c.Room()
-}
 
 // Busy returns how long the current group has been in flight, including the writes that precede the next one, or 0 if
 // idle. It never blocks.
@@ -198,7 +197,7 @@ var processStart = time.Now()
 // Start opens a new file at or after LSN at, and starts the goroutines. Recovery must be complete, with a durable
 // checkpoint that covers everything below at.
 func Start(o Options, at LSN) (*Committer, error) {
-	c := &Committer{o: o, at: at, curSince: time.Now(), groups: newGrouper(int64(o.GroupBytes))}
+	c := &Committer{o: o, at: at, curSince: time.Now(), groups: newGrouper(int64(o.GroupBytes)), burst: burst{limits: o.Burst}}
 	c.work.L, c.space.L = &c.mu, &c.mu
 	if c.model = diskmodel.New(-1); o.Placing {
 		c.model = diskmodel.New(o.WriteOnceBytes)
@@ -340,6 +339,10 @@ func (c *Committer) Recycle(p *Checkpoint) {
 	c.placed.Store(0)
 	c.asked.Store(false)
 	c.files.recycle(p.LSN, p.File)
+	c.FitDisk()
+	if c.fill().debt > 2*c.o.FileBytes { // A burst may have ended meanwhile, and then no frame would ask.
+		c.o.Target.Full()
+	}
 }
 
 // run is the commit goroutine. It takes, writes, flushes and publishes one group at a time.

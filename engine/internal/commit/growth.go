@@ -99,7 +99,11 @@ func (s *supply) sizes() (smallest, ready int64) {
 func (s *supply) room(at LSN) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	newest, more := s.used[len(s.used)-1], s.o.Files-len(s.used)
+	return s.roomLocked(at)
+}
+
+func (s *supply) roomLocked(at LSN) int64 {
+	newest, more := s.used[len(s.used)-1], max(s.o.Files-len(s.used), 0)
 	if s.backingOff {
 		more = 0
 	}

@@ -93,6 +93,7 @@ func (c *Committer) planDelay(g diskmodel.Group, group []Entry) {
 	c.mu.Lock()
 	g.Queued, c.delay = c.queued-g.Bytes, nextDelay(c.model, group, c.queue, g)
 	c.mu.Unlock()
+	g.Absorbed = c.observeBurst(g)
 	if l := c.limits.Load(); l != nil {
 		c.model.Configure(*l)
 	}

@@ -37,6 +37,8 @@ type supply struct {
 	retry      *time.Timer // ends the backoff
 	filling    bool        // zeros are being written to ready (fill.go)
 	busyUntil  time.Time   // before which none are
+	bursting   bool        // the log may have more than Options.Files files (space.go)
+	limit      int64       // on the bytes of all files, while it has
 	done       bool
 	stopped    chan struct{} // closed when done is set
 	err        error
@@ -88,6 +90,7 @@ func openSupply(o Options, at LSN) (*supply, error) {
 	if err := s.checkFreeSpace(); err != nil {
 		return nil, err
 	}
+	s.fitDisk()
 	return s, o.FS.SyncDir(o.Dir)
 }
 
@@ -274,7 +277,7 @@ func (s *supply) backOff() {
 func (s *supply) wantsFile() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for !s.done && (s.backingOff || s.ready != nil || (len(s.spare) == 0 && len(s.used) >= s.o.Files)) {
+	for !s.done && (s.backingOff || s.ready != nil || !s.obtainable()) {
 		s.cond.Wait()
 	}
 	return !s.done
@@ -337,6 +340,9 @@ func (s *supply) recycle(at LSN, named uint32) {
 		s.spare = slices.Insert(s.spare, 0, s.used[0].spareFile)
 		s.used = s.used[1:]
 		s.backingOff = false // a spare is available now
+	}
+	if len(s.used) <= max(s.o.Files-1, minFiles) {
+		s.bursting = false
 	}
 	s.cond.Broadcast()
 }

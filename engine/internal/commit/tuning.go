@@ -73,6 +73,28 @@ const (
 	maxFillLoad = 16 << 20
 )
 
+// Bursts (burst.go).
+const (
+	// Commits queue while a group and the entries behind it have burstQueue bytes. The background begins to yield when that
+	// is so for queueingFrom of the last queueingTime, and stops altogether at queueingTo.
+	burstQueue               = 512 << 10
+	queueingTime             = 100 * time.Millisecond
+	queueingFrom, queueingTo = 0.3, 0.6
+	// From absorbingDemand of the way between them, the log may grow, and the disk model places little.
+	absorbingDemand = 0.5
+	// The background gets its share back while a burst grows from absorbedFrom to absorbedTo of the log's capacity.
+	absorbedFrom, absorbedTo = 0.47, 0.55
+	// A burst is forgotten over burstPause without a queue.
+	burstPause = time.Second
+	// The debt is paid at least at the disk's speed, averaged over speedTime, divided by repayDivisor. Five seconds of a burst
+	// are then on the disk within the 30 s after which Linux by default writes dirty pages back at full speed.
+	speedTime    = time.Second
+	repayDivisor = 5
+	// The log grows to at most burstFiles of the largest size, maxBurstLog, and the free space divided by growthHeadroom.
+	burstFiles  = 16
+	maxBurstLog = 4 << 30
+)
+
 // File sizes (growth.go).
 const (
 	growthFactor = 4

@@ -35,6 +35,9 @@
 // takes turns only if it can gather a large portion within longestCycle. Such a log needs them: otherwise the backlog grows
 // until its portions are placed, drains until they are not, and so oscillates at twice the latency.
 //
+// While the commit log absorbs a burst (package commit), the second writes wait. There is then no plan, the estimate stays as it
+// is, and only very large portions are placed.
+//
 // # Rejected designs
 //
 // A limit that rises steadily until the backlog returns, like a TCP window, would need no terms. But a batch's second write

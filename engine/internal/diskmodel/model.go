@@ -19,6 +19,7 @@ type Group struct {
 	Placed       int64 // of Bytes
 	Portions     int   // that were placed
 	Queued       int64 // bytes that wait for later groups
+	Absorbed     bool  // It belongs to a burst that the commit log absorbs.
 }
 
 // Status is what the model knew at the end of its last window.
@@ -62,6 +63,7 @@ type Model struct {
 	began, ended time.Time     // of the current window, and of its last group
 	queued       int64         // when the window began
 	fastest      time.Duration // of all groups
+	absorbing    bool          // The last group was Absorbed.
 	window       usage
 	estimate     estimate
 	syncCost     syncCost
@@ -99,6 +101,12 @@ func (m *Model) Status() Status { return m.status }
 // Fastest returns the shortest time that a group has taken, or an hour before the first.
 func (m *Model) Fastest() time.Duration { return m.fastest }
 
+// Local reports whether the disk seems to be a local SSD, given the bytes per second that it takes in large groups. Unlike a
+// throttled volume, it writes to one file much faster than it writes and syncs many.
+func (m *Model) Local(speed float64) bool {
+	return m.configured.Throughput == 0 && (speed > fastestVolume || speed > fastDisk && m.fastest < fastestVolumeFlush)
+}
+
 // Large reports whether a batch of n bytes is placed under any load.
 func (m *Model) Large(n int) bool { return m.writeOnce >= 0 && int64(n) >= m.writeOnce }
 
@@ -128,7 +136,9 @@ func (s *Streak) Places(t Threshold, bytes int64, continues bool, now time.Time)
 // The lower threshold of a heavy group gives default batches on 200 partitions a tenth more throughput.
 func (m *Model) Thresholds(groupBytes int64, now time.Time) (others, once Threshold) {
 	others = Threshold{m.writeOnce, m.writeOnce / continuedDivisor}
-	if even, ok := m.breakEven(now); ok && groupBytes >= HeavyGroup {
+	if m.absorbing {
+		others = Threshold{absorbedFactor * m.writeOnce, absorbedFactor * m.writeOnce}
+	} else if even, ok := m.breakEven(now); ok && groupBytes >= HeavyGroup {
 		// Small portions can be so slow to place that they sustain the backlog which has formed them (M1).
 		floor := m.writeOnce / heavyDivisor
 		if m.plan.interval > 0 {
@@ -175,7 +185,7 @@ func (m *Model) Observe(g Group) bool {
 		m.recent, m.lasting, m.status.Needed = demand{}, demand{}, 0
 		m.plan.end()
 	}
-	m.ended = g.Ended
+	m.ended, m.absorbing = g.Ended, g.Absorbed
 	m.window.add(m.usageOf(g))
 	if m.window.took = g.Ended.Sub(m.began); m.window.took < window {
 		return false
@@ -206,7 +216,8 @@ func (m *Model) endWindow(now time.Time) {
 	m.recent.follow(sample, w.took, loadTime)
 	m.lasting.follow(sample, w.took, shareTime)
 
-	if m.configured.Throughput == 0 {
+	// While the second writes wait, a backlog says nothing about a disk that has to do them, and neither does its absence.
+	if m.configured.Throughput == 0 && !m.absorbing {
 		m.estimate.update(w, m.plan.over)
 	}
 	l := m.limits(now)
@@ -244,6 +255,9 @@ func (m *Model) replan(l Limits, w usage) {
 		if !m.plan.over && w.demand().throughput() > planAbove*ceiling {
 			m.recent = w.demand()
 		}
+	}
+	if m.absorbing {
+		ceiling = 0
 	}
 	m.plan.update(l, ceiling, m.recent, m.writeOnce, w.took)
 }

@@ -125,3 +125,42 @@ func TestWithoutAPlanSmallPortionsStayInTheFrame(t *testing.T) {
 		t.Errorf("a heavy group places portions from %d bytes on", others.Begin)
 	}
 }
+
+func TestWhichDisksAreLocal(t *testing.T) {
+	for name, c := range map[string]struct {
+		flush  time.Duration
+		speed  float64
+		limits Limits
+		want   bool
+	}{
+		"a server's SSD":          {flush: 100 * time.Microsecond, speed: 700e6, want: true},
+		"a laptop's SSD":          {flush: 2 * time.Millisecond, speed: 1500e6, want: true},
+		"a throttled SSD":         {flush: 100 * time.Microsecond, speed: 125e6},
+		"a provisioned volume":    {flush: time.Millisecond, speed: 1000e6},
+		"a volume with its limit": {flush: 100 * time.Microsecond, speed: 2000e6, limits: Limits{Throughput: 2000e6}},
+	} {
+		m, began := New(256<<10), time.Unix(0, 0)
+		m.Configure(c.limits)
+		m.Observe(Group{Began: began, Ended: began.Add(c.flush), Bytes: 100})
+		if got := m.Local(c.speed); got != c.want {
+			t.Errorf("%s: Local is %t", name, got)
+		}
+	}
+}
+
+func TestAnAbsorbedBurstStartsNoPlanAndPlacesLittle(t *testing.T) {
+	for _, absorbed := range []bool{false, true} {
+		m, now := New(256<<10), time.Unix(0, 0)
+		for range 60 { // 100 MB/s with a long queue
+			for log := range uint64(200) {
+				m.Add(log, 16_000)
+			}
+			m.Observe(Group{Began: now, Ended: now.Add(32 * time.Millisecond), Bytes: 3.2e6, Queued: 30e6, Absorbed: absorbed})
+			now = now.Add(32 * time.Millisecond)
+		}
+		others, _ := m.Thresholds(3.2e6, now)
+		if m.Interval() == 0 != absorbed || m.Status().Estimated == absorbed || others.Begin > 256<<10 != absorbed {
+			t.Errorf("absorbed %t: the status is %+v, and portions are placed from %d bytes", absorbed, m.Status(), others.Begin)
+		}
+	}
+}

@@ -26,6 +26,10 @@ const (
 	leastBatchDivisor = 4  // gives the smallest mean size of placed batches, up to leastBatchBytes
 	leastBatchBytes   = 8 << 10
 
+	// absorbedFactor times the size is the threshold while the commit log absorbs a burst. A second write then costs the
+	// burst nothing, but a sync does.
+	absorbedFactor = 4
+
 	// continuedTime is how long the lower threshold outlasts a log's last large portion.
 	continuedTime = time.Second
 )
@@ -91,6 +95,10 @@ const (
 	// fastDisk is the throughput, in bytes per second, above which only busy logs take turns. It is more than twice that of a
 	// default cloud volume, which can show that much until the second writes begin.
 	fastDisk = 256 << 20
+
+	// Network volumes rarely exceed fastestVolume bytes per second, or flush within fastestVolumeFlush.
+	fastestVolume      = 1 << 30
+	fastestVolumeFlush = 400 * time.Microsecond
 
 	// assumedOpBytes is the throughput divided by the IOPS. It is that of the default volumes of clouds: 125 MB/s and 3,000
 	// IOPS. Their bursts make syncs seem several times as costly as they are, so the measured cost replaces it only from

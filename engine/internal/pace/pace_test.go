@@ -17,7 +17,7 @@ func drive(s *schedule, task Task, load int64, now *time.Duration, d time.Durati
 			done = append(done, 0)
 		}
 		s.note(Appends{Bytes: load / 1000}, *now)
-		for s.admit(task, piece, *now, false) == 0 {
+		for s.admit(task, piece, *now, Usual) == 0 {
 			done[len(done)-1] += piece
 		}
 	}
@@ -64,7 +64,7 @@ func TestOnlyABacklogEarnsCredit(t *testing.T) {
 		for end := now + after; now < end; now += time.Millisecond {
 			s.note(Appends{Bytes: load / 1000}, now)
 		}
-		for s.admit(WriteBack, piece, now, false) == 0 {
+		for s.admit(WriteBack, piece, now, Usual) == 0 {
 			bytes += piece
 		}
 		return bytes
@@ -94,22 +94,35 @@ func TestALargeBacklogRaisesTheRate(t *testing.T) {
 	}
 }
 
+func TestAShareScalesTheRate(t *testing.T) {
+	var s schedule
+	s.note(Appends{Bytes: 50e6}, 0)
+	usual := s.rate(WriteBack, 0, Usual)
+	for share, want := range map[Share]float64{{}: 0, {Factor: 0.5}: usual / 2, {Factor: 2, Floor: 1e9}: 2e9, {Floor: 1e9}: 0} {
+		if got := s.rate(WriteBack, 0, share); got != want {
+			t.Errorf("%+v gives %.0f bytes per second, want %.0f", share, got, want)
+		}
+	}
+}
+
 func TestWhenPacingStops(t *testing.T) {
 	for name, c := range map[string]struct {
-		after  time.Duration
-		urgent bool
-		limit  int64
-		waits  bool
+		after time.Duration
+		share Share
+		limit int64
+		waits bool
 	}{
-		"under load":       {waits: true},
-		"idle":             {after: idleAfter},
-		"urgent":           {urgent: true},
-		"limited and idle": {after: idleAfter, urgent: true, limit: 1000, waits: true},
+		"under load":            {share: Usual, waits: true},
+		"idle":                  {after: idleAfter, share: Usual},
+		"without a share":       {waits: true},
+		"idle, without a share": {after: idleAfter},
+		"urgent":                {share: Urgent},
+		"limited and idle":      {after: idleAfter, share: Urgent, limit: 1000, waits: true},
 	} {
 		var s schedule
 		s.tasks[Delete].limit = c.limit
 		s.note(Appends{Bytes: 1000}, 0)
-		if wait := s.admit(Delete, 1<<40, c.after, c.urgent); wait > 0 != c.waits || wait > recheck && c.limit == 0 {
+		if wait := s.admit(Delete, 1<<40, c.after, c.share); wait > 0 != c.waits || wait > recheck && c.limit == 0 {
 			t.Errorf("%s: a wait of %v", name, wait)
 		}
 	}
@@ -120,7 +133,12 @@ func TestWaitsEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var urgent atomic.Bool
 			stopped, canceled, results := make(chan struct{}), make(chan struct{}), make(chan bool, 2)
-			p := New(func(Task) bool { return urgent.Load() }, stopped)
+			p := New(func(Task) Share {
+				if urgent.Load() {
+					return Urgent
+				}
+				return Usual
+			}, stopped)
 			p.Appended(Appends{Bytes: 1000})
 			for range 2 { // the second waits for its turn
 				go func() { results <- p.Wait(Delete, 1<<40, canceled) }()
@@ -151,10 +169,10 @@ func TestWaitsEnd(t *testing.T) {
 }
 
 func TestWriteBackIgnoresPlacedBytes(t *testing.T) {
-	p := New(func(Task) bool { return false }, nil)
+	p := New(func(Task) Share { return Usual }, nil)
 	p.Appended(Appends{Bytes: 1e9, Placed: 9e8})
 	s := &p.schedule
-	writeBack, seal := s.rate(WriteBack, s.appended, false)/rates[WriteBack].ofLoad, s.rate(Seal, s.appended, false)/rates[Seal].ofLoad
+	writeBack, seal := s.rate(WriteBack, s.appended, Usual)/rates[WriteBack].ofLoad, s.rate(Seal, s.appended, Usual)/rates[Seal].ofLoad
 	if share := writeBack / seal; share < 0.099 || share > 0.101 {
 		t.Errorf("write-back follows %.3f of the load, want a tenth", share)
 	}
@@ -171,7 +189,7 @@ func TestThePageCacheAbsorbsAnUnsyncedBurst(t *testing.T) {
 		for now := time.Duration(0); now < 30*time.Second; now += time.Millisecond {
 			a := Appends{Bytes: (load + c.synced) / 1000, Unsynced: load / 1000}
 			s.note(a, now)
-			for dirty += float64(a.Bytes); dirty >= piece && s.admit(WriteBack, piece, now, false) == 0; {
+			for dirty += float64(a.Bytes); dirty >= piece && s.admit(WriteBack, piece, now, Usual) == 0; {
 				dirty -= piece
 			}
 			peak = max(peak, dirty)

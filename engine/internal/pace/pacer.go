@@ -3,13 +3,14 @@
 // At 100 MB/s on 600 partitions, the p99 is ten times as high without it.
 //
 // Each Task calls Wait before each piece. Its rate follows the rate of appends (tuning.go), so that it keeps up with any
-// load. Pacing stops while nothing is appended, and while the task is urgent: disk space or the commit log is short,
-// or a caller waits for it. A configured limit always holds.
+// load. The engine scales that rate by the task's Share. Pacing stops while nothing is appended, and while the task is
+// urgent: disk space is short, or a caller waits for it. A configured limit always holds.
 //
 // The package does no I/O, and does not choose the size of a piece.
 package pace
 
 import (
+	"math"
 	"time"
 
 	"github.com/streambus/streambus/engine/internal/lock"
@@ -36,6 +37,18 @@ func (t Task) String() string {
 	return [Tasks]string{"write_back", "seal", "delete", "upload", "zero_fill", "compaction", "scrub", "digest", "checkpoint"}[t]
 }
 
+// Share adjusts a task's rate.
+type Share struct {
+	Factor float64 // scales it; 0 stops the task
+	Floor  float64 // bytes per second that it has at least before that
+}
+
+// Usual leaves a task's rate as it is, and Urgent lets the task run at full speed.
+var Usual, Urgent = Share{Factor: 1}, Share{Factor: math.Inf(1)}
+
+// IsUrgent reports whether the task runs at full speed.
+func (s Share) IsUrgent() bool { return math.IsInf(s.Factor, 1) }
+
 // Totals is what a Task has done since New.
 type Totals struct {
 	Bytes   int64
@@ -46,7 +59,7 @@ type Totals struct {
 // Pacer is safe for concurrent use. Its lock is a leaf.
 type Pacer struct {
 	began   time.Time
-	urgent  func(Task) bool
+	share   func(Task) Share
 	stopped <-chan struct{}
 	turns   [Tasks]chan struct{} // holds a value while a goroutine sleeps for the task; the others queue in order
 	timers  [Tasks]*time.Timer   // each belongs to the goroutine whose turn it is
@@ -56,9 +69,9 @@ type Pacer struct {
 	totals   [Tasks]Totals
 }
 
-// New returns a Pacer. Wait calls urgent, with no lock held, before it sleeps. Closing stopped ends all waits.
-func New(urgent func(Task) bool, stopped <-chan struct{}) *Pacer {
-	p := &Pacer{began: time.Now(), urgent: urgent, stopped: stopped}
+// New returns a Pacer. Wait calls share with no lock held. Closing stopped ends all waits.
+func New(share func(Task) Share, stopped <-chan struct{}) *Pacer {
+	p := &Pacer{began: time.Now(), share: share, stopped: stopped}
 	for t := range p.turns {
 		p.turns[t] = make(chan struct{}, 1)
 		p.timers[t] = time.NewTimer(time.Hour)
@@ -142,10 +155,7 @@ func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
 		return false
 	}
 	for slept := time.Duration(0); ; {
-		wait := p.admit(t, n, false, slept)
-		if wait > 0 && p.urgent(t) {
-			wait = p.admit(t, n, true, 0)
-		}
+		wait := p.admit(t, n, p.share(t), slept)
 		if wait == 0 {
 			return true
 		}
@@ -161,15 +171,26 @@ func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
 	}
 }
 
-func (p *Pacer) admit(t Task, n int64, urgent bool, slept time.Duration) (wait time.Duration) {
+func (p *Pacer) admit(t Task, n int64, share Share, slept time.Duration) (wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	total := &p.totals[t]
 	total.Delayed += slept
-	if wait = p.schedule.admit(t, n, time.Since(p.began), urgent); wait == 0 {
-		if total.Bytes += n; urgent {
+
+	// An urgent piece counts as such only if it would have had to wait.
+	now, urgent := time.Since(p.began), share.IsUrgent()
+	if urgent {
+		share = Usual
+	}
+	wait = p.schedule.admit(t, n, now, share)
+	if wait > 0 && urgent {
+		wait = p.schedule.admit(t, n, now, Urgent)
+		if wait == 0 {
 			total.Urgent += n
 		}
+	}
+	if wait == 0 {
+		total.Bytes += n
 	}
 	return wait
 }

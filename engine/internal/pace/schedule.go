@@ -50,18 +50,18 @@ func (s *schedule) dirtyLoadAt(now time.Duration) float64 {
 }
 
 // rate returns a task's bytes per second. It is infinite if no client would gain from waiting, or the task is urgent.
-func (s *schedule) rate(t Task, now time.Duration, urgent bool) float64 {
+func (s *schedule) rate(t Task, now time.Duration, share Share) float64 {
 	switch limit := s.tasks[t].limit; {
 	case limit > 0:
 		return float64(limit)
-	case urgent, s.load == 0, now-s.appended >= idleAfter:
+	case share.IsUrgent(), s.load == 0, now-s.appended >= idleAfter:
 		return math.Inf(1)
 	}
 	load := s.loadAt(now)
 	if t == WriteBack {
 		load = s.dirtyLoadAt(now)
 	}
-	return max(rates[t].floor, rates[t].ofLoad*load, float64(s.tasks[t].backlog)/backlogTime.Seconds())
+	return share.Factor * max(share.Floor, rates[t].floor, rates[t].ofLoad*load, float64(s.tasks[t].backlog)/backlogTime.Seconds())
 }
 
 // addBacklog adds n bytes to a task's backlog.
@@ -92,9 +92,9 @@ func (s *schedule) turn(t Task, n int64) int64 {
 }
 
 // admit returns 0 if a piece of n bytes may start now, and otherwise how long to wait before asking again.
-func (s *schedule) admit(t Task, n int64, now time.Duration, urgent bool) (wait time.Duration) {
+func (s *schedule) admit(t Task, n int64, now time.Duration, share Share) (wait time.Duration) {
 	x := &s.tasks[t]
-	left := float64(n)/s.rate(t, now, urgent)*float64(time.Second) - float64(now-x.last)
+	left := float64(n)/max(s.rate(t, now, share), 1)*float64(time.Second) - float64(now-x.last)
 	if left > float64(slack) {
 		longest := recheck
 		if x.limit > 0 { // neither the load nor the urgency matters

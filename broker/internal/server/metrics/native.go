@@ -223,6 +223,7 @@ func (e *emitter) engine(s engine.Stats) {
 	e.num("streambus_write_behind_bytes", float64(s.BehindBytes))
 	e.num("streambus_write_behind_limit_bytes", float64(s.BehindLimitBytes))
 	e.num("streambus_replay_bytes", float64(s.ReplayBytes))
+	e.num("streambus_commit_room_bytes", float64(s.CommitRoomBytes))
 	e.num("streambus_checkpoints_total", float64(s.Checkpoints))
 	last := 0.0
 	if !s.LastCheckpoint.IsZero() {

@@ -1,0 +1,170 @@
+package commit
+
+import (
+	"math"
+	"time"
+
+	"github.com/streambus/streambus/engine/internal/diskmodel"
+	"github.com/streambus/streambus/engine/internal/pace"
+)
+
+// The commit log makes a batch durable, so the write-back of its segment can wait. The debt is the part of the log that no
+// checkpoint covers yet, and the room is what the log can still take. One rule shares the disk between commits and the
+// background writes that pay the debt, much as Linux throttles dirty pages. It scales their usual pace:
+//
+//	share │                              ╱
+//	    1 ┤· · · · · · · · · · ·┌────────      · · while commits do not queue
+//	    0 ┼────────────────────╱               ─── while they do
+//	      0                   half          full log
+//
+// A burst thus gets the whole disk until it has filled about half of the log. The other half takes what arrives while a
+// checkpoint pays for the first, so the committer never has to stop for one.
+//
+// Absorbing is a bet that the burst will end. If the load lasts, the disk must write the debt on top of it, and at once where
+// the broker begins to place batches, because such a sync can write the whole segment. A local SSD loses little then, since it
+// writes twice about as fast as it places. A throttled volume places almost twice as fast. At 80 MB/s on one of 125 MB/s, absorbing
+// raises the p99 two- to ninefold, and gains a closed loop nothing. So by default only a local SSD absorbs.
+
+// BurstLimits bounds a burst. With the zero value, background writes never yield.
+type BurstLimits struct {
+	Time    time.Duration // for how long the commits get the whole disk
+	Bytes   int64         // how much of the log counts as its capacity; this bounds the dirty pages
+	Grows   bool          // The log may have more than Options.Files files.
+	AnyDisk bool          // The disk need not be a local SSD.
+}
+
+// fill describes how full the commit log is.
+type fill struct {
+	debt, room int64 // bytes
+	absorbed   bool  // The debt stems from a burst.
+}
+
+// burst is the state of the rule. It is pure.
+type burst struct {
+	limits BurstLimits
+	local  bool // The disk is a local SSD.
+
+	at       time.Time // when the last group ended
+	left     bool      // That group left a queue.
+	queueing float64   // the part of the time during which commits queue; a moving average
+
+	// These sums cover the groups that had a queue, and decay over speedTime. Their quotient is the disk's speed.
+	flushed, flushing float64
+
+	// These measure the burst. Unlike the debt, they include placed batches, and a checkpoint does not lower them. A lasting
+	// overload is therefore absorbed only once, and cannot hold back checkpoints and seals for good.
+	bytes, seconds float64
+}
+
+// observe accounts for a flushed group.
+func (b *burst) observe(g diskmodel.Group) {
+	// Divide the time since the previous group into a calm part, and a busy one with a queue.
+	since := g.Ended
+	if g.Bytes+g.Queued >= burstQueue {
+		since = g.Began
+		if b.left {
+			since = b.at
+		}
+		took := g.Ended.Sub(g.Began)
+		keep := decay(took, speedTime)
+		b.flushed, b.flushing = keep*b.flushed+float64(g.Bytes), keep*b.flushing+took.Seconds()
+	}
+	calm, busy := since.Sub(b.at), g.Ended.Sub(since)
+	b.at, b.left = g.Ended, g.Queued > 0
+
+	// The burst is forgotten only while the background does not yield at all, and grows otherwise.
+	b.queueing *= decay(calm, queueingTime)
+	if b.queueing < queueingFrom {
+		keep := decay(calm, burstPause)
+		b.bytes, b.seconds, calm = keep*b.bytes, keep*b.seconds, 0
+	}
+	b.queueing = 1 - (1-b.queueing)*decay(busy, queueingTime)
+	if b.queueing >= queueingFrom {
+		b.bytes += float64(g.Bytes)
+		b.seconds += (calm + busy).Seconds()
+	}
+}
+
+func decay(elapsed, over time.Duration) float64 { return math.Exp(-elapsed.Seconds() / over.Seconds()) }
+
+// ramp rises from 0 at x = from to 1 at x = to.
+func ramp(x, from, to float64) float64 { return min(max((x-from)/(to-from), 0), 1) }
+
+// speed returns the bytes per second that the disk takes while commits queue.
+func (b *burst) speed() float64 { return b.flushed / max(b.flushing, time.Microsecond.Seconds()) }
+
+// demand returns how much the commits may claim the whole disk, from 0 to 1, after the committer has been idle for some time.
+func (b *burst) demand(idle time.Duration) float64 {
+	if b.limits.Time <= 0 || !b.local && !b.limits.AnyDisk {
+		return 0
+	}
+	return ramp(b.queueing*decay(idle, queueingTime), queueingFrom, queueingTo)
+}
+
+// spent returns how far the burst has exhausted its limits, from 0 to 1.
+func (b *burst) spent(l fill) float64 {
+	capacity := min(l.debt+l.room, b.limits.Bytes)
+	if capacity <= 0 || b.limits.Time <= 0 {
+		return 1
+	}
+	size, duration := max(b.bytes, float64(l.debt))/float64(capacity), b.seconds/b.limits.Time.Seconds()
+	return max(ramp(size, absorbedFrom, absorbedTo), ramp(duration, absorbedFrom/absorbedTo, 1))
+}
+
+// share returns the share of the background writes.
+func (b *burst) share(l fill, idle time.Duration) pace.Share {
+	if l.room <= 0 {
+		return pace.Urgent
+	}
+	granted := 1 - b.demand(idle)*(1-b.spent(l))
+	s := pace.Share{Factor: granted * max(float64(l.debt)/float64(l.room), 1)}
+	if l.absorbed {
+		s.Floor = b.speed() / repayDivisor
+	}
+	return s
+}
+
+func (c *Committer) fill() fill {
+	at := c.Durable()
+	room, absorbed := c.files.burstRoom(at)
+	return fill{max(int64(at)-int64(c.covered.Load()), 0), room, absorbed}
+}
+
+// observeBurst passes a flushed group to the rule, and reports whether the log is absorbing a burst.
+func (c *Committer) observeBurst(g diskmodel.Group) (absorbing bool) {
+	c.mu.Lock()
+	c.burst.observe(g)
+	speed := c.burst.speed()
+	if c.burst.local { // One stall of the disk should not end a burst.
+		speed *= 2
+	}
+	c.burst.local = c.model.Local(speed)
+	b := c.burst
+	c.mu.Unlock()
+
+	if b.demand(0) < absorbingDemand {
+		return false
+	}
+	c.files.beginBurst()
+	return b.spent(c.fill()) < 1
+}
+
+// Share returns the share of the disk for write-back and checkpoints. Any goroutine may call it.
+func (c *Committer) Share() pace.Share {
+	c.mu.Lock()
+	b := c.burst
+	c.mu.Unlock()
+
+	var idle time.Duration
+	if c.Busy() == 0 {
+		idle = time.Since(b.at)
+	}
+	return b.share(c.fill(), idle)
+}
+
+// Overtaken reports whether a checkpoint of the state at an LSN should start again, because it has waited for a burst. Its
+// syncs would have to write the whole burst, and yet it would free only the files below that LSN.
+func (c *Committer) Overtaken(at LSN) bool {
+	l, since := c.fill(), int64(c.Durable()-at)
+	return l.absorbed && since > max(l.debt/2, 2*c.o.FileBytes) && l.debt < 2*l.room
+}
