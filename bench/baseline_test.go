@@ -15,9 +15,8 @@ import (
 // serveBare is the first argument of a test binary that acts as the bare server, so that its CPU time is its own.
 const serveBare = "serve-bare"
 
-// bareFileBytes has the file size of each baseline. The sink overwrites its file, as a commit log does. The keeper's is
-// larger than a case's space, so it writes only new blocks, as segments do.
-var bareFileBytes = map[string]int64{"sink": 64 << 20, "keeper": 3 << 30, "sendfile": 1 << 20}
+// bareFileBytes has the file size of each baseline. The sink overwrites its file, as a commit log does.
+var bareFileBytes = map[string]int64{"sink": 64 << 20, "sendfile": 1 << 20}
 
 // serveBareIfAsked does not return in a process that besideBare has started.
 func serveBareIfAsked() {

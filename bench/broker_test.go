@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -17,6 +18,9 @@ var gib = flag.Int("gib", 1, "GiB stored before BenchmarkBroker_Start")
 func BenchmarkBroker_Idle(b *testing.B) {
 	for _, partitions := range []int{1, 1000, 5000} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
+			if benchrun.Listing() {
+				return
+			}
 			server := newBroker(b, partitions)
 			server.quiesce(b)
 			s := bare.Samples{}
@@ -39,6 +43,9 @@ func BenchmarkBroker_Idle(b *testing.B) {
 func BenchmarkBroker_Start(b *testing.B) {
 	const partitions = 1000
 	b.Run(fmt.Sprintf("partitions=%d/GiB=%d", partitions, *gib), func(b *testing.B) {
+		if benchrun.Listing() {
+			return
+		}
 		empty, full := newBroker(b, 0), newBroker(b, partitions)
 		fill(b, full.Addr, partitions, 64, scaled(*gib<<30))
 		s := bare.Samples{}

@@ -6,10 +6,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,13 +39,9 @@ func startTrio(b *testing.B, programs [3]string, link *slowLink) *trio {
 	if !*degraded {
 		b.Skip("needs -degraded: run make benchmark-degraded")
 	}
-	return startTrioWithFault(b, programs, "1 delay=0s full=false skew=0s\n", link)
-}
-
-func startTrioWithFault(b testing.TB, programs [3]string, fault string, link *slowLink) *trio {
 	c, peers := &trio{}, []string{freeAddr(b), freeAddr(b), freeAddr(b)}
 	for i, peer := range peers {
-		s, failpoints := startWithFault(b, programs[i], fault, func(addr string) []string {
+		s, failpoints := startWithFailpoints(b, programs[i], func(addr string) []string {
 			settings := append(child.Member{ID: i + 1, Client: addr, Peer: peer}.Settings(peers...), "min.insync.replicas=2",
 				"log.retention.check.interval.ms=1000")
 			if i == 2 && link != nil {
@@ -61,13 +59,27 @@ func startTrioWithFault(b testing.TB, programs [3]string, fault string, link *sl
 	return c
 }
 
-func (c *trio) connect(b testing.TB) *kgo.Client {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.servers[0].Addr, c.servers[1].Addr), kgo.ProducerLinger(0),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMinAge(100*time.Millisecond), kgo.MaxBufferedBytes(32<<20))
+// startWithFailpoints starts a broker that ends with the benchmark, and returns the connection that takes failpoint
+// requests.
+func startWithFailpoints(b testing.TB, program string, settings func(addr string) []string) (*server, *os.File) {
+	b.Helper()
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	check(b, err)
-	b.Cleanup(cl.Close)
-	return cl
+	parent, inherited := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
+	b.Cleanup(func() { _, _ = parent.Close(), inherited.Close() })
+	_, err = parent.WriteString("1 delay=0s full=false skew=0s\n")
+	check(b, err)
+	return startDedicated(b, func(dir, addr string) (*exec.Cmd, error) {
+		cmd, err := harness.StreamBus(program, append(settings(addr), "commit.log.file.bytes=16777216")...)(dir, addr)
+		if err == nil {
+			cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{inherited}
+		}
+		return cmd, err
+	}), parent
+}
+
+func (c *trio) connect(b testing.TB) *kgo.Client {
+	return newClient(b, c.servers[0].Addr, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedBytes(32<<20))
 }
 
 // create creates a topic with three replicas, whose leaders the controller chooses.

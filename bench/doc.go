@@ -16,7 +16,6 @@
 //
 //	BenchmarkTargets                the loads of the performance targets; `make benchmark-targets`
 //	BenchmarkTLS_Produce, _Consume  TLS against plaintext
-//	BenchmarkReplication_Ack        acks=all latency of three replicas against one broker, with 2 ms commits
 //	BenchmarkDegraded_…             acks=all latency beside a slow disk or a catch-up; `make benchmark-degraded`
 //	BenchmarkShare_Kafka            a share group against Apache Kafka; `make benchmark-share`
 //	BenchmarkBroker_Idle            memory and CPU without clients
@@ -32,6 +31,5 @@
 //	run-s                     the measured time of a round
 //	worst-…, max-…, steal-…   what held the worst request; see harness.WatchStalls
 //	sink-…, sendfile-…        the bare server's results, for writes and for reads
-//	keeper-…                  its results if it writes only new blocks
 //	x-sink, -CPU, -p50, -p99  broker / bare server, for MB/s, CPU-s/GB and latency
 package bench

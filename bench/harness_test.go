@@ -191,8 +191,8 @@ func freeAddr(b testing.TB) string {
 	return addr
 }
 
-// settle produces until all commit log files exist, so that no round of a suite pays for a new one. Outside a suite, that
-// load would distort the profiles.
+// settle produces a burst as large as a case's, so that the commit log has grown and no round of a suite pays for a new
+// file. Outside a suite, that load would distort the profiles.
 func (s *server) settle(b testing.TB) {
 	if benchrun.InSuite() {
 		t := harness.Topic{Name: topic, Partitions: 1}
@@ -200,7 +200,7 @@ func (s *server) settle(b testing.TB) {
 			t.Replicas = []int32{1, 2, 3}[:len(s.nodes)] // the first broker must lead
 		}
 		check(b, harness.CreateTopic(s.Addr, t))
-		fill(b, s.Addr, 1, 64, scaled(1<<30))
+		fill(b, s.Addr, 1, 64, scaled(benchrun.DefaultSpace))
 		check(b, harness.DeleteTopic(s.Addr, topic))
 	}
 }
@@ -213,10 +213,9 @@ func scaled(bytes int) int {
 	return bytes
 }
 
-// quiesce refills the memory that earlier benchmarks have freed, flushes dirty pages, and resets the process's peak RSS.
+// quiesce backs the memory for the page cache, flushes dirty pages, and resets the process's peak RSS.
 func (s *server) quiesce(b testing.TB) {
-	_, err := bare.FillCache(scratch, bare.LeaveFree)
-	check(b, errors.Join(err, bare.Flush(scratch), s.ResetPeak()))
+	check(b, errors.Join(bare.Fill(), bare.Flush(scratch), s.ResetPeak()))
 }
 
 // peakMiB returns the process's peak RSS since quiesce.

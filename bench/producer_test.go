@@ -47,10 +47,10 @@ func (p producers) toBare(b testing.TB, addr string) benchrun.Load {
 	return p.to(b, addr)
 }
 
-func (p producers) run(b *testing.B, c setup, baseline, name string) {
+func (p producers) run(b *testing.B, c setup, name string) {
 	benchrun.Run(b, name, func(s *benchrun.Scope) benchrun.Case {
 		server := c.withTopic(s, p.partitions)
-		return c.besideBare(s, server.measured(s, p.to(s, server.Addr)), baseline, p.toBare)
+		return c.besideBare(s, server.measured(s, p.to(s, server.Addr)), "sink", p.toBare)
 	})
 }
 
@@ -73,11 +73,7 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		{setup{durability: "page-cache"}, 16 << 10, 10}, {setup{io: "sync"}, 16 << 10, 10},
 	} {
 		p := producers{n: 1, partitions: c.partitions, records: 1, bytes: c.batch - overhead, inFlight: 128}
-		name := c.name("batch=%s/partitions=%d", size(c.batch), c.partitions)
-		p.run(b, c.setup, "sink", name)
-		if benchrun.InSuite() && c.setup == (setup{}) && c.partitions == 10 {
-			p.run(b, c.setup, "keeper", name+"/beside=keeper")
-		}
+		p.run(b, c.setup, c.name("batch=%s/partitions=%d", size(c.batch), c.partitions))
 	}
 	for _, c := range []struct {
 		setup
@@ -199,6 +195,6 @@ func sendSync(b *testing.B, format string, records int) {
 func BenchmarkConcurrent_Producers(b *testing.B) {
 	for _, n := range []int{1, 8, 64} {
 		p := producers{n: n, partitions: 64, records: 16, bytes: 1000, inFlight: 5}
-		p.run(b, setup{}, "sink", setup{}.name("producers=%d/batch=16KiB/partitions=%d", n, p.partitions))
+		p.run(b, setup{}, setup{}.name("producers=%d/batch=16KiB/partitions=%d", n, p.partitions))
 	}
 }

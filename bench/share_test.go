@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"flag"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 var (
@@ -49,19 +49,17 @@ func BenchmarkShare_Kafka(b *testing.B) {
 		}
 	}
 	b.Logf("records/s by round: StreamBus %.0f, Kafka %.0f", rates[0], rates[1])
-	median := func(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
-	if median(rates[0]) == 0 || median(rates[1]) == 0 {
+	if stats.Median(rates[0]) == 0 || stats.Median(rates[1]) == 0 {
 		b.Fatal("a broker delivered nothing")
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(median(rates[0]), "records/s")
-	b.ReportMetric(median(rates[1]), "kafka-records/s")
-	b.ReportMetric(median(rates[0])/median(rates[1]), "x-kafka")
+	b.ReportMetric(stats.Median(rates[0]), "records/s")
+	b.ReportMetric(stats.Median(rates[1]), "kafka-records/s")
+	b.ReportMetric(stats.Median(rates[0])/stats.Median(rates[1]), "x-kafka")
 }
 
 // shareSide is a broker with a queue and its clients.
 type shareSide struct {
-	addr     string
 	producer *kgo.Client
 	members  []*kgo.Client
 	backlog  atomic.Int64
@@ -71,11 +69,11 @@ type shareSide struct {
 func startShareSide(b *testing.B, command harness.Command) *shareSide {
 	broker, jobs := startDedicated(b, command), harness.Topic{Name: "jobs", Partitions: sharePartitions}
 	check(b, broker.Await(b.Context(), func() error { return harness.CreateTopic(broker.Addr, jobs) }))
-	s := &shareSide{addr: broker.Addr}
-	s.producer = s.client(b, kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(16<<10), // as in the Java producer
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
+	s := &shareSide{}
+	s.producer = newClient(b, broker.Addr, kgo.DefaultProduceTopic("jobs"), kgo.ProducerBatchMaxBytes(16<<10), // as in the Java producer
+		kgo.ProducerLinger(10*time.Millisecond), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
 	for range shareMembers {
-		s.members = append(s.members, s.client(b, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(10*time.Millisecond),
+		s.members = append(s.members, newClient(b, broker.Addr, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(10*time.Millisecond),
 			kgo.ShareAckCallback(func(member *kgo.Client, results kgo.ShareAckResults) {
 				if !results.Ok() {
 					s.refused.Store(member, true)
@@ -83,15 +81,6 @@ func startShareSide(b *testing.B, command harness.Command) *shareSide {
 			})))
 	}
 	return s
-}
-
-func (s *shareSide) client(b *testing.B, opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.addr), kgo.MetadataMinAge(100*time.Millisecond))...)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(client.Close)
-	return client
 }
 
 // join produces records until every member and every partition has delivered one, because a new group starts at the

@@ -36,7 +36,7 @@ benchmark-protocol: BENCHTIME ?= 200ms
 benchmark-protocol: COUNT ?= 5
 benchmark-protocol: ## Kafka protocol encoding, decoding and compression, about a minute; BENCHTIME=200ms COUNT=5 BENCH=regexp RECORD=1
 	@echo '== protocol: encoding, decoding and compression; no I/O'
-	@$(KEPT) -name protocol -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
+	@$(KEPT) -name protocol -list -- -run '^$$' -bench '$(or $(value BENCH),^BenchmarkProtocol_)' -benchtime $(BENCHTIME) -count $(COUNT) -timeout 60m ./wire
 
 .PHONY: benchmark-client
 benchmark-client: BENCHTIME ?= 200ms
@@ -44,7 +44,7 @@ benchmark-client: COUNT ?= 3
 benchmark-client benchmark-targets: export FILL ?= 0
 benchmark-client: build ## a broker process against a baseline server, about 3 minutes; BENCHTIME=200ms COUNT=3 BENCH=regexp FILL=1 RECORD=1
 	@echo '== client: produce, consume and end-to-end latency against a baseline server'
-	@$(KEPT) -name client -- $(CLIENT) -benchtime $(COUNT)x -timeout 60m -bench '$(or $(value BENCH),.)' -skip '^BenchmarkTargets$$' -args -round=$(BENCHTIME)
+	@$(KEPT) -name client -list -- $(CLIENT) -benchtime 1x -count $(COUNT) -timeout 60m -bench '$(or $(value BENCH),.)' -skip '^BenchmarkTargets$$' -args -round=$(BENCHTIME)
 
 .PHONY: benchmark-targets
 benchmark-targets: BENCHTIME ?= 30s
@@ -169,7 +169,7 @@ benchmark-rules: BENCHTIME ?= 300ms
 benchmark-rules: COUNT ?= 5
 benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,000 topics, under a minute; BENCHTIME=300ms COUNT=5 RECORD=1
 	@echo '== ACLs: 10,000 against few or none'
-	@$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
+	@$(KEPT) -name rules -list -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/security/acl ./broker/internal/server/api
 
 .PHONY: benchmark-report
 benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; FROM=bench/results shows the recorded runs; RECORD=1 writes docs/reference/benchmarks.md too

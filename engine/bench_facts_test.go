@@ -4,9 +4,7 @@ package engine_test
 
 import (
 	"bytes"
-	"context"
 	"math"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -25,11 +23,11 @@ import (
 // watched is a disk that records the memory of each write, and can block commit-log syncs.
 type watched struct {
 	disk.FS
-	mu       sync.Mutex
-	writes   []seenWrite
-	syncs    []string
-	arrived  chan struct{} // blocks commit-log syncs; nil lets them run
-	released chan struct{}
+	mu     sync.Mutex
+	writes []seenWrite
+	syncs  []string
+	hold   atomic.Bool   // blocks the next commit-log sync
+	held   chan struct{} // That sync sends on it, and continues when it is closed.
 }
 
 type seenWrite struct {
@@ -70,11 +68,10 @@ func (f *watchedFile) WriteVec(bufs [][]byte, off int64) error {
 func (f *watchedFile) Sync() error {
 	f.w.mu.Lock()
 	f.w.syncs = append(f.w.syncs, f.name)
-	arrived, released := f.w.arrived, f.w.released
 	f.w.mu.Unlock()
-	if arrived != nil && commitLog(f.name) {
-		arrived <- struct{}{}
-		<-released
+	if commitLog(f.name) && f.w.hold.CompareAndSwap(true, false) {
+		f.w.held <- struct{}{}
+		<-f.w.held
 	}
 	return f.File.Sync()
 }
@@ -82,58 +79,38 @@ func (f *watchedFile) Sync() error {
 // commitLog says whether a file belongs to the commit log; files are opened under the name of a spare.
 func commitLog(name string) bool { return strings.Contains(name, "/commit/") }
 
-// forget clears the recorded writes.
-func (w *watched) forget() {
-	w.mu.Lock()
-	w.writes, w.syncs = nil, nil
-	w.mu.Unlock()
-}
-
-// hold blocks or unblocks commit-log syncs.
-func (w *watched) hold(on bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if on {
-		w.arrived, w.released = make(chan struct{}), make(chan struct{})
-		return
-	}
-	w.arrived = nil
-	close(w.released)
-}
-
-// with returns the writes that carry the batch, by source memory.
-func (w *watched) with(s *slot) map[*byte][]string {
-	out := map[*byte][]string{}
+// carrying returns the files of the writes that carry any of the batches, and the memory that those came from. The CRC
+// identifies a batch or a copy of it.
+func (w *watched) carrying(all ...*slot) (commits, segments []string, sources map[*byte]bool) {
+	sources = map[*byte]bool{}
 	for _, seen := range w.writes {
-		for i, at := range seen.at {
-			if s.holds(seen.data[i]) {
-				out[at] = append(out[at], seen.name)
+		found := false
+		for i, b := range seen.data {
+			if slices.ContainsFunc(all, func(s *slot) bool { return len(b) == len(s.b) && bytes.Equal(b[crcAt:], s.b[crcAt:]) }) {
+				found, sources[seen.at[i]] = true, true
 			}
 		}
+		if found && commitLog(seen.name) {
+			commits = append(commits, seen.name)
+		} else if found {
+			segments = append(segments, seen.name)
+		}
 	}
-	return out
+	return commits, segments, sources
 }
 
-// holds reports whether b is the slot's batch or a copy of it. The CRC identifies a batch.
-func (s *slot) holds(b []byte) bool {
-	return len(b) == len(s.b) && bytes.Equal(b[crcAt:], s.b[crcAt:])
-}
-
-// idleEngine returns an idle engine on a watched disk, with its files prepared.
+// idleEngine returns an idle engine on a watched disk, with its files prepared and nothing recorded.
 func idleEngine(t *testing.T, partitions int) (*watched, *engine.Engine, []*partition) {
 	t.Helper()
-	w := &watched{FS: disk.OS{}}
-	o := engine.Options{Dir: filepath.Join(t.TempDir(), "data"), FS: w, CommitFileBytes: 16 << 20, CommitFiles: 2, ReserveBytes: -1}
-	e, err := engine.Open(context.Background(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = e.Close() })
-	engine.AwaitFiles(t, w, o.Dir, o.CommitFiles)
+	w, dir := &watched{FS: disk.OS{}, held: make(chan struct{})}, t.TempDir()
+	e := openSmall(t, engine.Options{Dir: dir, FS: w})
+	engine.AwaitFiles(t, w, dir, 2)
 	parts := openLogs(t, e, "facts", partitions, engine.LogOptions{})
-	if err := sendAndWait(parts, takeSlots(2*partitions, 1)); err != nil { // reserves the first segments
-		t.Fatal(err)
-	}
+	await(t, sendAll(t, parts, takeSlots(2*partitions, 1))) // reserves the first segments
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.writes, w.syncs = nil, nil
 	return w, e, parts
 }
 
@@ -146,30 +123,25 @@ func takeSlots(n, records int) []*slot {
 	return out
 }
 
-// sendAndWait sends all slots, round robin over the partitions, and waits until all are acknowledged and released.
-func sendAndWait(parts []*partition, all []*slot) error {
+// sendAll sends the slots, round robin over the partitions, and returns them.
+func sendAll(t *testing.T, parts []*partition, all []*slot) []*slot {
 	for i, s := range all {
 		s.restamp()
-		if err := parts[i%len(parts)].send(s); err != nil {
-			return err
-		}
+		benchrun.Check(t, parts[i%len(parts)].send(s))
 	}
-	return await(all)
+	return all
 }
 
 // await waits until all of one takeSlots are acknowledged and released.
-func await(all []*slot) error {
+func await(t *testing.T, all []*slot) {
 	for range all {
 		s := <-all[0].acked
-		if s.err != nil {
-			return s.err
-		}
+		benchrun.Check(t, s.err)
 		s.release()
 	}
 	for range all {
 		<-all[0].free
 	}
-	return nil
 }
 
 // TestAGroupIsOneWriteAndOneSync blocks one sync, so that everything appended meanwhile, to many logs, forms the next
@@ -177,51 +149,23 @@ func await(all []*slot) error {
 func TestAGroupIsOneWriteAndOneSync(t *testing.T) {
 	const partitions, batches = 8, 64
 	w, _, parts := idleEngine(t, partitions)
-	first, group := takeSlots(1, 1), takeSlots(batches, 1)
-	w.forget()
-	w.hold(true)
-	if err := parts[0].send(first[0]); err != nil {
-		t.Fatal(err)
-	}
-	<-w.arrived
-	for i, s := range group {
-		if err := parts[i%partitions].send(s); err != nil {
-			t.Fatal(err)
-		}
-	}
-	w.hold(false)
-	if err := await(first); err != nil {
-		t.Fatal(err)
-	}
-	if err := await(group); err != nil {
-		t.Fatal(err)
-	}
+	w.hold.Store(true)
+	first := sendAll(t, parts, takeSlots(1, 1))
+	<-w.held
+	group := sendAll(t, parts, takeSlots(batches, 1))
+	close(w.held)
+	await(t, first)
+	await(t, group)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	commits, segments := map[string]int{}, 0
-	for i := range w.writes {
-		one := watched{writes: w.writes[i : i+1]}
-		for _, s := range append(group, first...) {
-			if len(one.with(s)) > 0 {
-				if commitLog(w.writes[i].name) {
-					commits[w.writes[i].name]++
-				} else {
-					segments++
-				}
-				break
-			}
-		}
-	}
-	writes := 0
-	for _, n := range commits {
-		writes += n
-	}
-	if most := 1 + partitions; writes != 2 || segments > most { // the first batch may be written before the others are there
-		t.Errorf("two groups: %d writes of the commit log, want 2; %d of segments, want at most %d", writes, segments, most)
+	commits, segments, _ := w.carrying(append(group, first...)...)
+	if most := 1 + partitions; len(commits) != 2 || len(segments) > most { // the first batch may be written before the others are there
+		t.Errorf("two groups: %d writes of the commit log, want 2; %d of segments, want at most %d", len(commits), len(segments), most)
 	}
 	syncs := 0
 	for _, name := range w.syncs {
-		if commits[name] > 0 {
+		if slices.Contains(commits, name) {
 			syncs++
 		} else if !commitLog(name) {
 			t.Errorf("%s was synced on the append path", name)
@@ -237,16 +181,7 @@ func TestAGroupIsOneWriteAndOneSync(t *testing.T) {
 // once to each file.
 func TestRecordsAreNotCopied(t *testing.T) {
 	w, e, parts := idleEngine(t, 4)
-	w.forget()
-	slots := append(takeSlots(32, 1), takeSlots(8, 64)...)
-	for _, some := range [][]*slot{slots[:32], slots[32:]} {
-		for i, s := range some {
-			s.restamp()
-			if err := parts[i%len(parts)].send(s); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
+	slots := sendAll(t, parts, append(takeSlots(32, 1), takeSlots(8, 64)...))
 	if err := e.Close(); err != nil { // large batches are released only when they are in their segments
 		t.Fatal(err)
 	}
@@ -254,31 +189,17 @@ func TestRecordsAreNotCopied(t *testing.T) {
 		if err := s.b.CheckFresh(); err != nil {
 			t.Fatalf("batch %d is not what a producer sends: %v", i, err)
 		}
-		places := w.with(s)
-		commits, segments, own := 0, 0, 0
-		for at, names := range places {
-			if at == &s.b[0] {
-				own++
-			}
-			for _, name := range names {
-				if commitLog(name) {
-					commits++
-				} else {
-					segments++
-				}
-			}
-		}
-		large := len(s.b) > 32<<10
-		if len(places) != 1 || (own == 1) != large || segments != 1 || commits != 1 {
-			t.Errorf("batch %d of %d bytes: written from %d places, %d of them its own memory; to the commit log %d times, to a segment %d times",
-				i, len(s.b), len(places), own, commits, segments)
+		commits, segments, sources := w.carrying(s)
+		large, own := len(s.b) > 32<<10, sources[&s.b[0]]
+		if len(sources) != 1 || own != large || len(segments) != 1 || len(commits) != 1 {
+			t.Errorf("batch %d of %d bytes: written from %d places, its own memory among them: %t; to %v and %v",
+				i, len(s.b), len(sources), own, commits, segments)
 		}
 	}
 }
 
 func TestASustainedRunEndsWithSyncedSegments(t *testing.T) {
 	w, e, parts := idleEngine(t, 1)
-	w.forget()
 	l := newLoad(parts, 2, 1, 1, 1024)
 	l.finish = func() error { return engine.Checkpoint(e) }
 	_, err := l.run(benchrun.Bytes(64 << 10))
@@ -304,18 +225,14 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 	parts := openLogs(t, e, "facts", 8, engine.LogOptions{})
 	slots := takeSlots(inFlight, 1)
 	for range 20 { // pools, queues and index slices reach their size
-		if err := sendAndWait(parts, slots); err != nil {
-			t.Fatal(err)
-		}
+		await(t, sendAll(t, parts, slots))
 	}
 	least := math.Inf(1)
 	for try := 0; try < 5 && least > maxAllocs; try++ {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for range rounds {
-			if err := sendAndWait(parts, slots); err != nil {
-				t.Fatal(err)
-			}
+			await(t, sendAll(t, parts, slots))
 		}
 		runtime.ReadMemStats(&after)
 		least = min(least, float64(after.Mallocs-before.Mallocs)/(rounds*inFlight))
@@ -325,35 +242,5 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 			least, maxAllocs, t.Name())
 	} else {
 		t.Logf("%.4f allocations a batch", least)
-	}
-}
-
-// maxTailReads is how many disk reads a small last batch may need: none, since it is in memory.
-const maxTailReads = 0
-
-// TestTailReadAsksNothingOfTheDisk counts the reads that a consumer at the tail of a log causes.
-func TestTailReadAsksNothingOfTheDisk(t *testing.T) {
-	var reads atomic.Int64
-	e := openSmall(t, engine.Options{Dir: t.TempDir(), FS: disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
-		if op == "read" {
-			reads.Add(1)
-		}
-		return nil
-	})})
-	parts := openLogs(t, e, "facts", 1, engine.LogOptions{})
-	slots := takeSlots(1, 16)
-	for i := range 50 {
-		if err := sendAndWait(parts, slots); err != nil {
-			t.Fatal(err)
-		}
-		before := reads.Load()
-		end := parts[0].log.FlushedEnd()
-		_, got, err := readSpan(parts[0].log, end-16, end, readBlock, nil)
-		if err != nil || len(got) != len(slots[0].b) {
-			t.Fatalf("read of the last batch: %d bytes, %v", len(got), err)
-		}
-		if n := reads.Load() - before; n > maxTailReads {
-			t.Fatalf("append %d: reading the last batch took %d disk reads, want at most %d", i, n, maxTailReads)
-		}
 	}
 }

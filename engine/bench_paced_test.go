@@ -39,15 +39,15 @@ func (p *paced) run(q *benchrun.Quota) (bare.Run, error) {
 }
 
 func (p *paced) offer(records int64) error {
-	tick, err := bare.NewTicker(pacedTick)
+	clock, err := bare.NewSchedule(pacedTick)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tick.Close() }()
+	defer clock.Close()
 	for i := range records {
-		due := tick.Begin().Add(time.Duration(float64(i)/p.rate*1e9).Truncate(pacedTick) + pacedTick)
+		due := clock.Due(int(float64(i) / p.rate / pacedTick.Seconds()))
 		for time.Now().Before(due) {
-			if _, err := tick.Wait(); err != nil {
+			if _, err := clock.Next(); err != nil {
 				return err
 			}
 		}

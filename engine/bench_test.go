@@ -104,9 +104,9 @@ func (w *writeEngines) engine(s *benchrun.Scope, variant string) *engine.Engine 
 	w.owner.Cleanup(func() { benchrun.Check(w.owner, e.Close()) })
 	w.open[io] = e
 	if benchrun.InSuite() {
-		// Once all commit-log files are written, the engine recycles them, and no round pays for a new one. These
-		// batches are too small to bypass the commit log.
-		newLoad(openLogs(s, e, "settle", 1, engine.LogOptions{}), 4, 128, 7, 1024).fill(s, 5*commitFileBytes)
+		// The commit log grows for a burst, so this one is as large as a case's space. The engine then recycles the files,
+		// and no round pays for a new one. These batches are too small to bypass the commit log.
+		newLoad(openLogs(s, e, "settle", 1, engine.LogOptions{}), 4, 128, 7, 1024).fill(s, benchrun.DefaultSpace)
 		benchrun.Check(s, e.Drop("settle-0"))
 	}
 	return e
@@ -139,8 +139,7 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 		return out
 	}
 	f, dir, d := newZeroFile(s), s.TempDir(), benchrun.Round
-	_, err := bare.FillCache(dir, bare.LeaveFree)
-	benchrun.Check(s, err)
+	benchrun.Check(s, bare.Fill())
 	out.Before = w.flush
 	byRecords := func(name string, load benchrun.Load) {
 		rate := benchrun.Column{Of: "records/s", Own: name + "-records/s", Ratio: "x-" + name}
@@ -187,7 +186,6 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 // halfRate offers half the sustained rate of 64 writers on a fixed schedule, and measures latency from the scheduled
 // time. A suite compares that with a plain fdatasync.
 func (w *writeEngines) halfRate(s *benchrun.Scope) benchrun.Case {
-	bare.EmptyCache() // at this rate, page faults keep up
 	l := w.load(s, writeCase{records: 1, bytes: 1 << 10, writers: 64, inFlight: 1, partitions: 64, variant: sustained})
 	l.fill(s, 1<<20) // reserves the first segments
 	most, err := l.run(benchrun.For(300 * time.Millisecond))

@@ -7,12 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
-	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -186,24 +184,16 @@ func TestStampChangesEverySector(t *testing.T) {
 	}
 }
 
-func TestTickerKeepsCount(t *testing.T) {
-	tick, err := NewTicker(time.Millisecond)
+func TestScheduleSkipsNoTimeAndIsNeverEarly(t *testing.T) {
+	s, err := NewSchedule(time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := 0
-	for n < 10 {
-		due, err := tick.Wait()
-		if err != nil || due < 1 {
-			t.Fatalf("%d ticks: %v", due, err)
+	defer s.Close()
+	for i := range 10 {
+		if due, err := s.Next(); err != nil || due.Sub(s.begin) != time.Duration(i+1)*time.Millisecond || time.Now().Before(due) {
+			t.Fatalf("time %d is %v after the start: %v", i, due.Sub(s.begin), err)
 		}
-		n += due
-	}
-	if passed := time.Since(tick.Begin()); passed < time.Duration(n)*time.Millisecond {
-		t.Errorf("%d ticks of 1 ms within %v", n, passed)
-	}
-	if err := tick.Close(); err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -212,59 +202,21 @@ func TestThreadsAreCounted(t *testing.T) {
 	if n := BusyThreads(); n < 1 || n > 64 {
 		t.Errorf("%d threads are busy", n)
 	}
-	peak := WatchThreads()
-	if n := peak(); n < 0 {
-		t.Error(n)
-	}
+	WatchThreads()() // TestMain fails if the sampler is left running.
 }
 
-func TestFillCacheLeavesNothing(t *testing.T) {
-	t.Setenv("FILL", "")
+func TestMemoryIsBackedInHugePages(t *testing.T) {
+	bytes, release, err := KeepBacked(20*HugePage + 1)
+	if err != nil || bytes > 20*HugePage || bytes%HugePage != 0 {
+		t.Fatalf("%d bytes are backed: %v", bytes, err)
+	}
+	release()
+}
+
+func TestSettleLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
-	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err != nil {
-		t.Fatal(err)
-	}
-	before := len(holes)
-	filled, err := FillCache(dir, int64(info.Freeram)*int64(info.Unit)-(64<<20)) // fill only a little
-	if err != nil {
-		t.Fatal(err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+	err := Settle(t.Context(), dir, time.Millisecond)
+	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left %v, %v", left, err)
-	}
-	var sizes int64
-	for _, f := range holes[before:] {
-		info, err := f.Stat()
-		if err != nil || info.Sys().(*syscall.Stat_t).Blocks != 0 {
-			t.Errorf("the file of %d bytes occupies disk blocks: %v", info.Size(), err)
-		}
-		sizes += info.Size()
-	}
-	if filled != sizes {
-		t.Errorf("FillCache reported %d bytes, the files have %d", filled, sizes)
-	}
-	if filled, err = FillCache(dir, 1<<60); err != nil || filled != 0 || len(holes) > before+1 {
-		t.Errorf("nothing to fill: %v, %d bytes, %d files", err, filled, len(holes)-before)
-	}
-	if _, err := FillCache(dir+"/none", 0); err == nil {
-		t.Error("no error for a missing directory")
-	}
-	t.Setenv("FILL", "0")
-	if filled, err = FillCache(dir, 0); err != nil || filled != 0 {
-		t.Errorf("with FILL=0: %v, %d bytes", err, filled)
-	}
-	if err := Settle(t.Context(), dir, time.Millisecond); err != nil {
-		t.Error(err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("Settle left %v, %v", left, err)
-	}
-	all := holes
-	EmptyCache()
-	for _, f := range all {
-		if _, err := f.Stat(); err == nil {
-			t.Error("a file is still open")
-		}
 	}
 }

@@ -162,12 +162,20 @@ func (l *log) writeBehind(p []byte) error {
 func (l *log) writeThrough() error {
 	p := l.pending[:pageUp(len(l.pending))]
 	if l.pending = p[:0]; l.end+int64(len(p)) > l.size {
-		l.size += 16 * int64(len(p)) // so that few writes extend the file
-		if err := unix.Fallocate(l.fd, 0, 0, l.size); err != nil && err != unix.EOPNOTSUPP {
-			return &os.PathError{Op: "fallocate", Path: l.f.Name(), Err: err}
+		if err := l.allocate(0, 16*int64(len(p))); err != nil { // so that few writes extend the file
+			return err
 		}
 	}
 	err := l.write(p, l.end)
 	l.end += int64(len(p))
 	return errors.Join(err, l.sync())
+}
+
+// allocate reserves more bytes, if the file system can.
+func (l *log) allocate(mode uint32, more int64) error {
+	l.size += more
+	if err := unix.Fallocate(l.fd, mode, 0, l.size); err != unix.EOPNOTSUPP {
+		return os.NewSyscallError("fallocate", err)
+	}
+	return nil
 }

@@ -2,74 +2,84 @@ package bare
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"os"
+	"sync"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// holes holds the files of FillCache. Closing one frees its cached pages.
-var holes []*os.File
+// HugePage is the size of a transparent huge page.
+const HugePage = 2 << 20
 
-// EmptyCache undoes FillCache, for benchmarks that write little. Writers then avoid the CPU and latency cost of page
-// reclaim, but get untouched memory.
-func EmptyCache() {
-	for _, f := range holes {
-		_ = f.Close() // read-only
-	}
-	holes = nil
-}
+// AlignHuge returns mem from its first huge page boundary.
+func AlignHuge(mem []byte) []byte { return mem[-uintptr(unsafe.Pointer(&mem[0]))%HugePage:] }
 
-// LeaveFree is the number of bytes that FillCache should leave free for a benchmark that writes new files.
-const LeaveFree = 512 << 20
-
-// FillCache turns all free memory except leave bytes into page cache, as on a long-running machine, by reading a sparse
-// file in dir. It returns the number of bytes filled, which remain reclaimable.
+// KeepBacked makes a virtual machine's host back up to want bytes of free memory, until release is called.
 //
-// A virtual machine's host often backs free memory only on first touch. Writing new files would then measure the host's
-// page faults: 0.4 GB/s where the engine writes 1 GB/s to backed memory.
-//
-// The file is unlinked, occupies no blocks, and disappears at EmptyCache or process exit. FillCache is not safe for
-// concurrent use. It does nothing unless Filling.
-func FillCache(dir string, leave int64) (filled int64, err error) {
-	size := freeMemory() - leave
-	if size <= 0 || !Filling() {
-		return 0, nil
-	}
-	f, err := os.CreateTemp(dir, "hole")
+// A host backs memory on first touch, which slows a broker that writes to the page cache. Linux also returns free
+// 2 MiB blocks to the host every two seconds, which can stall the disk, and so a broker that flushes. KeepBacked touches
+// the memory and frees all but one page of each block. No block is then free as a whole, and the kernel allocates from
+// such blocks first. Unlike a filled page cache, this survives the deletion of topics and the reclaim of an idle page cache.
+func KeepBacked(want int64) (bytes int64, release func(), err error) {
+	const leaveFree = 512 << 20
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // cannot fail with a valid pointer
+	bytes = max(min(want, int64(info.Freeram)*int64(info.Unit)-leaveFree), 0) / HugePage * HugePage
+
+	mapped, err := unix.Mmap(-1, 0, int(bytes)+HugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return 0, err
+		return 0, nil, os.NewSyscallError("mmap", err)
 	}
-	holes = append(holes, f)
-	if err = os.Remove(f.Name()); err == nil {
-		err = f.Truncate(size)
+	var pipes []int
+	release = func() {
+		for _, fd := range pipes {
+			_ = unix.Close(fd) // nothing reads the pipes
+		}
+		_ = unix.Munmap(mapped) // unmapping a mapping does not fail
 	}
-	for p, off := make([]byte, 1<<20), int64(0); off < size && err == nil; off += int64(len(p)) {
-		if _, err = f.ReadAt(p, off); err == io.EOF {
-			err = nil
+	mem, page := AlignHuge(mapped)[:bytes], os.Getpagesize()
+	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE) // without huge pages, blocks are only mostly contiguous
+	for i := 0; i < len(mem); i += page {
+		mem[i] = 1
+	}
+	_ = unix.Madvise(mem, unix.MADV_NOHUGEPAGE) // or khugepaged fills the blocks again
+	var pipe [2]int
+	for n := 0; len(mem) > 0 && err == nil; n, mem = n+1, mem[HugePage:] {
+		const pipePages = 16
+		if n%pipePages == 0 {
+			if err = unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
+				break
+			}
+			pipes = append(pipes, pipe[:]...)
+		}
+		_ = unix.Madvise(mem[:page], unix.MADV_COLD) // splits the huge page, if it is one
+		err = unix.Madvise(mem[page:HugePage], unix.MADV_DONTNEED)
+		// Compaction cannot move a page that is in a pipe. Pipes shrink when a user has many; the page then stays movable.
+		if _, e := unix.Vmsplice(pipe[1], []unix.Iovec{{Base: &mem[0], Len: 1}}, unix.SPLICE_F_NONBLOCK); !errors.Is(e, unix.EAGAIN) {
+			err = errors.Join(err, e)
 		}
 	}
 	if err != nil {
-		return 0, fmt.Errorf("fill the page cache: %w", err)
+		release()
+		return 0, nil, err
 	}
-	if lost := freeMemory() - leave; lost > max(size/2, 1<<30) {
-		fmt.Fprintf(os.Stderr, "warning: %d MiB of the page cache were reclaimed while it was filled,\nwhich can stall "+
-			"the disk; run again with FILL=0\n", lost>>20)
-	}
-	return size, nil
+	return bytes, release, nil
 }
 
-// Filling reports whether benchmarks should fill the page cache. FILL=0 in the environment is for machines that keep
-// reclaiming it.
+// Filling reports whether the storage and client suites back memory first. FILL=0 in the environment turns that off.
 func Filling() bool { return os.Getenv("FILL") != "0" }
 
-func freeMemory() int64 {
-	var info unix.Sysinfo_t
-	_ = unix.Sysinfo(&info) // cannot fail with a valid pointer
-	return int64(info.Freeram) * int64(info.Unit)
-}
+// Fill backs memory for the page cache until the process exits, if Filling. Only the first call does anything.
+var Fill = sync.OnceValue(func() (err error) {
+	if Filling() {
+		_, _, err = KeepBacked(8 << 30)
+	}
+	return err
+})
 
 // Settle flushes the file system that holds dir, and waits until small syncs there have not stalled for the given time.
 // It gives up with a warning after ten times as long.

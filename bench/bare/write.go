@@ -3,7 +3,6 @@ package bare
 import (
 	"errors"
 	"hash/crc32"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -18,25 +17,31 @@ func PerRecord(f *File, writers, size int, d time.Duration) (Run, error) {
 	step := int64(pageUp(size))
 	region := f.size / int64(writers) / step * step
 	return Round(d, writers, func(i int, t *Tally, stop *atomic.Bool) error {
-		p, off := Payload(size), int64(0)
-		for first := true; first || !stop.Load(); first = false { // at least one, however slow the disk
-			Stamp(p, 0)
-			begin := time.Now()
-			if err := errors.Join(f.write(p, int64(i)*region+off), f.sync()); err != nil {
-				return err
-			}
-			t.Latency.Add(time.Since(begin))
-			t.done(size)
+		return t.repeat(size, stop, func(p []byte, _ *time.Time) error {
 			t.Syncs++
-			if off += step; off+step > region {
-				off = 0
-			}
-		}
-		return nil
+			return errors.Join(f.write(p, int64(i)*region+t.Ops*step%region), f.sync())
+		})
 	})
 }
 
-func (t *Tally) done(size int) {
+// repeat writes records of size bytes until stop is set, and at least one, however slow the disk. A record's latency
+// counts from begin, which write may move.
+func (t *Tally) repeat(size int, stop *atomic.Bool, write func(p []byte, begin *time.Time) error) error {
+	var begin time.Time
+	for p := Payload(size); t.Ops == 0 || !stop.Load(); {
+		Stamp(p, 0)
+		begin = time.Now()
+		if err := write(p, &begin); err != nil {
+			return err
+		}
+		t.done(size, begin)
+	}
+	return nil
+}
+
+// done counts an operation that has just ended.
+func (t *Tally) done(size int, begin time.Time) {
+	t.Latency.Add(time.Since(begin))
 	t.Ops++
 	t.Bytes += int64(size)
 }
@@ -51,27 +56,14 @@ func SyncLatency(f *File, d time.Duration) (Run, error) { return overwrite(f, pa
 
 func overwrite(f *File, size int, syncOnly bool, d time.Duration) (Run, error) {
 	return Round(d, 1, func(_ int, t *Tally, stop *atomic.Bool) error {
-		p, off := Payload(size), int64(0)
-		for first := true; first || !stop.Load(); first = false { // at least one, however slow the disk
-			Stamp(p, 0)
-			begin := time.Now()
-			if err := f.write(p, off); err != nil {
-				return err
-			}
+		return t.repeat(size, stop, func(p []byte, begin *time.Time) error {
+			err := f.write(p, t.Ops%(f.size/int64(size))*int64(size))
 			if syncOnly {
-				begin = time.Now()
+				*begin = time.Now()
 			}
-			if err := f.sync(); err != nil {
-				return err
-			}
-			t.Latency.Add(time.Since(begin))
-			t.done(size)
 			t.Syncs++
-			if off += int64(size); off+int64(size) > f.size {
-				off = 0
-			}
-		}
-		return nil
+			return errors.Join(err, f.sync())
+		})
 	})
 }
 
@@ -81,37 +73,22 @@ const appendStep = 16 << 20
 // Append measures the page cache's throughput for new pages. Each of writers goroutines appends records of size bytes
 // to its own preallocated file in dir, without syncing. The files are removed afterwards.
 func Append(dir string, writers, size int, d time.Duration) (Run, error) {
-	names := make([]string, writers)
-	defer func() {
-		for _, name := range names {
-			_ = os.Remove(name) // dir is temporary anyway
-		}
-	}()
-	return Round(d, writers, func(i int, t *Tally, stop *atomic.Bool) error {
-		f, err := os.CreateTemp(dir, "append-")
-		if err != nil {
-			return err
-		}
-		names[i] = f.Name()
-		defer func() { _ = f.Close() }() // the data need not be durable
-		p, allocated := Payload(size), int64(0)
-		for first := true; first || !stop.Load(); first = false { // at least one, however slow the disk
-			Stamp(p, 0)
-			begin := time.Now()
-			if t.Bytes+int64(size) > allocated {
-				allocated += max(appendStep, int64(size))
-				if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, allocated); err != nil && err != unix.EOPNOTSUPP {
-					return &os.PathError{Op: "fallocate", Path: names[i], Err: err}
+	logs, err := newLogs(dir, writers, 0)
+	if err != nil {
+		return Run{}, err
+	}
+	r, err := Round(d, writers, func(i int, t *Tally, stop *atomic.Bool) error {
+		l := logs[i]
+		return t.repeat(size, stop, func(p []byte, _ *time.Time) error {
+			if t.Bytes+int64(size) > l.size {
+				if err := l.allocate(unix.FALLOC_FL_KEEP_SIZE, max(appendStep, int64(size))); err != nil {
+					return err
 				}
 			}
-			if _, err := f.WriteAt(p, t.Bytes); err != nil {
-				return err
-			}
-			t.Latency.Add(time.Since(begin))
-			t.done(size)
-		}
-		return nil
+			return l.write(p, t.Bytes)
+		})
 	})
+	return r, errors.Join(err, logs.remove())
 }
 
 // groupBytes is the size limit of a group, matching the engine's.
@@ -205,8 +182,7 @@ func (g *group) write(writer int, t *Tally, stop *atomic.Bool) error {
 		if r.err != nil {
 			return r.err
 		}
-		t.Latency.Add(time.Since(r.begin))
-		t.done(size)
+		t.done(size, r.begin)
 		if stop.Load() {
 			left--
 			continue

@@ -16,13 +16,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/internal/tempdir"
 )
 
@@ -48,17 +47,7 @@ var shortest = map[string]time.Duration{"spike": 8 * time.Second}
 // outcomes describes the loadscript exit codes that leave results (docs/reference/loadscript-cli.md).
 var outcomes = map[int]string{0: "passed", 99: "a threshold failed", 95: "the measurement is invalid: the generator did not keep up"}
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
-		if !errors.Is(err, flag.ErrHelp) {
-			fmt.Fprintln(os.Stderr, "load:", err)
-		}
-		stop()
-		os.Exit(1)
-	}
-}
+func main() { command.Main("load", run) }
 
 func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	f := flag.NewFlagSet("load", flag.ContinueOnError)
@@ -90,14 +79,14 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 			}
 			dir := filepath.Join(tmp, fmt.Sprintf("%s-%d", s.script, pass))
 			length := max(*duration, shortest[s.script])
-			command := append([]string{"run", filepath.Join(*scripts, s.script+".star"), "--quiet", "--out", dir,
+			line := append([]string{"run", filepath.Join(*scripts, s.script+".star"), "--quiet", "--out", dir,
 				"--duration", length.String()}, s.params...)
-			if i := slices.Index(command, quarter); i >= 0 {
-				command[i] = (length / 4).String()
+			if i := slices.Index(line, quarter); i >= 0 {
+				line[i] = (length / 4).String()
 			}
 			started++
 			fmt.Fprintf(errs, "[%d/%d] %s.star for %v\n", started, total, s.script, length)
-			failures = errors.Join(failures, runScript(ctx, *program, command, dir, out, errs))
+			failures = errors.Join(failures, runScript(ctx, *program, line, dir, out, errs))
 			if ctx.Err() != nil {
 				return errors.Join(failures, ctx.Err())
 			}
@@ -121,10 +110,9 @@ func checkScripts(scripts []string) error {
 }
 
 // runScript runs a script and copies its results to out.
-func runScript(ctx context.Context, program string, command []string, dir string, out, errs io.Writer) error {
-	fmt.Fprintln(errs, "  ", program, strings.Join(command, " "))
-	cmd := exec.CommandContext(ctx, program, command...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+func runScript(ctx context.Context, program string, line []string, dir string, out, errs io.Writer) error {
+	fmt.Fprintln(errs, "  ", program, strings.Join(line, " "))
+	cmd := command.New(ctx, program, line...)
 	cmd.WaitDelay = 30 * time.Second
 	output, err := cmd.CombinedOutput()
 	code := 0
@@ -136,7 +124,7 @@ func runScript(ctx context.Context, program string, command []string, dir string
 	}
 	meaning, ok := outcomes[code]
 	if !ok {
-		return fmt.Errorf("%s exited with code %d:\n%s", command[1], code, output)
+		return fmt.Errorf("%s exited with code %d:\n%s", line[1], code, output)
 	}
 	fmt.Fprintln(errs, "  ", meaning)
 	text, err := os.ReadFile(filepath.Join(dir, "bench.txt"))

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
 )
 
@@ -33,16 +34,31 @@ func (s shape) requestRecords() int64 { return int64(s.records * max(s.batches, 
 // firstPartition returns the partition at which the i-th producer starts.
 func (s shape) firstPartition(i int) int { return i * s.partitions / s.producers }
 
+// stretch counts the requests or the records of a load at full speed, and times those that follow its burst.
+type stretch struct {
+	unmeasured, total int64
+	sent              atomic.Int64
+	began             time.Time // when the first measured one was sent
+}
+
+// next reports whether another one may be sent.
+func (s *stretch) next() bool {
+	n := s.sent.Add(1)
+	if n == s.unmeasured+1 {
+		s.began = time.Now()
+	}
+	return n <= s.total
+}
+
 // bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
 type bulkLoad struct {
 	shape
-	topic      string
-	requests   int64         // in total
-	unmeasured int64         // the first requests, which throughput leaves out
-	limit      time.Duration // if positive, run sends no more after it, and lowers requests; not with consumers
-	bulk       []*producer
-	small      []*producer // the connections of the small producer
-	consumers  []*consumer
+	stretch   // in requests
+	topic     string
+	limit     time.Duration // if positive, run sends no more after it, and lowers total; not with consumers
+	bulk      []*producer
+	small     []*producer // the connections of the small producer
+	consumers []*consumer
 	connections
 
 	// Results of run.
@@ -83,7 +99,7 @@ func (c *consumer) run(want int64) error {
 // sized returns a load that sends burst bytes, and then the measured ones without a pause.
 func (s shape) sized(burst, bytes int64) *bulkLoad {
 	each := s.requestRecords() * valueBytes
-	return &bulkLoad{shape: s, requests: burst/each + max(bytes/each, 1), unmeasured: burst / each}
+	return &bulkLoad{shape: s, stretch: stretch{unmeasured: burst / each, total: burst/each + max(bytes/each, 1)}}
 }
 
 // newBulkLoad creates the topics and connects.
@@ -196,11 +212,11 @@ func (f *connections) close() {
 }
 
 // bytes returns the value bytes that the bulk producers send.
-func (f *bulkLoad) bytes() int64 { return f.requests * f.requestRecords() * valueBytes }
+func (f *bulkLoad) bytes() int64 { return f.total * f.requestRecords() * valueBytes }
 
 // throughput returns the MB/s of the measured requests.
 func (f *bulkLoad) throughput() float64 {
-	return float64((f.requests-f.unmeasured)*f.requestRecords()*valueBytes) / 1e6 / f.elapsed.Seconds()
+	return float64((f.total-f.unmeasured)*f.requestRecords()*valueBytes) / 1e6 / f.elapsed.Seconds()
 }
 
 // run returns when every batch is acknowledged and consumed. The first error closes all connections.
@@ -216,23 +232,11 @@ func (f *bulkLoad) run(ctx context.Context) error {
 			}
 		})
 	}
-	var left atomic.Int64
 	var over atomic.Bool
-	left.Store(f.requests)
-	records := f.requests * f.requestRecords()
-	begin := time.Now()
-	measured := begin
+	records, begin := f.total*f.requestRecords(), time.Now()
 	closedLoop := func() (time.Time, bool) {
-		now := time.Now()
-		expired := f.limit > 0 && now.Sub(begin) > f.limit && left.Load() < f.requests
-		if expired {
-			return now, false
-		}
-		n := left.Add(-1)
-		if n == f.requests-f.unmeasured-1 {
-			measured = now
-		}
-		return now, n >= 0
+		expired := f.limit > 0 && time.Since(begin) > f.limit && f.sent.Load() > 0
+		return time.Now(), !expired && f.next()
 	}
 	for _, p := range f.bulk {
 		start(&bulk, func() error { return p.run(closedLoop) })
@@ -248,8 +252,8 @@ func (f *bulkLoad) run(ctx context.Context) error {
 		}
 	}
 	bulk.Wait()
-	f.elapsed = time.Since(measured)
-	f.requests -= max(left.Load(), 0)
+	f.elapsed = time.Since(f.began)
+	f.total = min(f.total, f.sent.Load())
 	over.Store(true)
 	for _, c := range f.consumers {
 		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)
@@ -275,7 +279,7 @@ func openLoop(due <-chan time.Time) func() (time.Time, bool) {
 // scheduleSmall sends a scheduled time every smallPeriod until over is set, and at least one. Then it closes due.
 func scheduleSmall(ctx context.Context, due chan<- time.Time, over *atomic.Bool) error {
 	defer close(due)
-	s, err := harness.NewSchedule(smallPeriod)
+	s, err := bare.NewSchedule(smallPeriod)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (s *suite) catchUp(ctx context.Context, b *broker, l load, bytes int64) (fi
 	if err != nil {
 		return nil, err
 	}
-	elapsed, cpu, err := harness.Timed(b.nodes, func() error { return c.run(f.requests * f.requestRecords()) })
+	elapsed, cpu, err := harness.Timed(b.nodes, func() error { return c.run(f.total * f.requestRecords()) })
 	if err != nil {
 		return nil, err
 	}

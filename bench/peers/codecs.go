@@ -91,7 +91,7 @@ func (s *suite) codecCost(ctx context.Context, side codecSide, events eventBatch
 		if err := createTopic(ctx, b.Addr, topic); err != nil {
 			return err
 		}
-		f := &bulkLoad{requests: max(s.bytes/codecDivisor/events.plain, 1)}
+		f := &bulkLoad{stretch: stretch{total: max(s.bytes/codecDivisor/events.plain, 1)}}
 		defer f.close()
 		p, err := f.producer(b.Addr, harness.Prebuilt(topic.Name, 0, events.Batch), inFlight)
 		if err != nil {
@@ -99,7 +99,7 @@ func (s *suite) codecCost(ctx context.Context, side codecSide, events eventBatch
 		}
 		f.bulk = append(f.bulk, p)
 		_, cpu, err := harness.Timed(b.nodes, func() error { return f.run(ctx) })
-		cost = cpu.Seconds() / (float64(f.requests*events.plain) / 1e9)
+		cost = cpu.Seconds() / (float64(f.total*events.plain) / 1e9)
 		return err
 	})
 	return cost, err

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
 )
 
@@ -44,7 +45,7 @@ func flushPaced(dir string, period time.Duration, requests, requestBytes int) ([
 		return nil, err
 	}
 	defer f.Remove()
-	clock, err := harness.NewSchedule(period)
+	clock, err := bare.NewSchedule(period)
 	if err != nil {
 		return nil, err
 	}

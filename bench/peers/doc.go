@@ -24,7 +24,6 @@
 //	release.go     a grid of rates and partition counts against -baseline; it runs only as -loads release
 //	bulk.go        one run of a bulk load
 //	disk.go        the raw device baseline and the disk's counters
-//	backed.go      memory for the page cache that costs neither side a fault or a stall on a virtual machine
 //	progress.go    progress on standard error
 //	report.go      output
 //
@@ -32,7 +31,7 @@
 //
 // Each broker starts and warms up once and runs through all rounds, so that a JVM's code stays compiled. One side is
 // loaded at a time while the others idle, and each round starts with a different side. Every load gets new topics,
-// which are deleted afterwards. Before the first, the memory for the page cache is touched (see keepBacked).
+// which are deleted afterwards. Before the first, the memory for the page cache is touched (see bare.KeepBacked).
 //
 // Nothing is tuned: brokers and clients use their defaults, except for the settings printed above the results.
 //

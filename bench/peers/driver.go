@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,34 +155,39 @@ func (d *natsDriver) remove(ctx context.Context, topic string) error {
 }
 
 func (d *natsDriver) produce(ctx context.Context, topic string, values [][]byte) (n int, err error) {
+	err = d.publish(topic, func([]byte) {}, func(send func([]byte) error) (err error) {
+		for ; ctx.Err() == nil && err == nil; n++ {
+			err = send(values[n%len(values)])
+		}
+		return err
+	})
+	return n, err
+}
+
+// publish runs a load that sends values, and passes each to acked in another goroutine. It returns when all are acknowledged.
+func (d *natsDriver) publish(topic string, acked func([]byte), load func(send func([]byte) error) error) error {
 	futures, failed := make(chan jetstream.PubAckFuture, window), make(chan error, 1)
 	go func() {
 		var first error
-		for f := range futures {
-			if err := awaitAck(f); err != nil && first == nil {
-				first = err
+		for f := range futures { // a stream acknowledges in order
+			select {
+			case <-f.Ok():
+				acked(f.Msg().Data)
+			case err := <-f.Err():
+				first = cmp.Or(first, err)
 			}
 		}
 		failed <- first
 	}()
-	for ; ctx.Err() == nil && err == nil; n++ {
-		var f jetstream.PubAckFuture
-		// waits while the window is full
-		if f, err = d.js.PublishAsync(topic, values[n%len(values)], jetstream.WithStallWait(time.Minute)); err == nil {
+	err := load(func(v []byte) error {
+		f, err := d.js.PublishAsync(topic, v, jetstream.WithStallWait(time.Minute)) // waits while the window is full
+		if err == nil {
 			futures <- f
 		}
-	}
-	close(futures)
-	return n, errors.Join(err, <-failed)
-}
-
-func awaitAck(f jetstream.PubAckFuture) error {
-	select {
-	case <-f.Ok():
-		return nil
-	case err := <-f.Err():
 		return err
-	}
+	})
+	close(futures)
+	return errors.Join(err, <-failed)
 }
 
 func (d *natsDriver) consume(ctx context.Context, topic string, want int) error {
@@ -215,35 +221,14 @@ func (d *natsDriver) receive(ctx context.Context, topic string, want int, each f
 }
 
 func (d *natsDriver) offer(ctx context.Context, topic string, o harness.FixedRate) (acks, received []time.Duration, err error) {
-	type sent struct {
-		f     jetstream.PubAckFuture
-		value []byte
-	}
-	all, done, failed := make(chan sent, o.Records), make(chan error, 1), make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		done <- d.receive(ctx, topic, o.Records, func(v []byte) { received = append(received, harness.Age(v)) })
 	}()
-	go func() {
-		var first error
-		for s := range all { // a stream acknowledges in order
-			if err := awaitAck(s.f); err != nil && first == nil {
-				first = err
-			}
-			acks = append(acks, harness.Age(s.value))
-		}
-		failed <- first
-	}()
-	err = o.Pace(func(v []byte) error {
-		f, err := d.js.PublishAsync(topic, v, jetstream.WithStallWait(time.Minute))
-		if err == nil {
-			all <- sent{f, v}
-		}
-		return err
-	})
-	close(all)
-	err = errors.Join(err, <-failed)
+	err = d.publish(topic, func(v []byte) { acks = append(acks, harness.Age(v)) }, o.Pace)
 	if err != nil {
 		return nil, nil, err
 	}
-	return acks, received, <-done
+	err = <-done // Only then is received complete.
+	return acks, received, err
 }

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"context"
-	"slices"
-)
+import "slices"
 
 // Each broker is also measured with the other's durability. That side is the same warm process, with a topic setting.
 const (
@@ -24,7 +21,7 @@ func withTopicSetting(brokers []*broker, name, base, setting string) []*broker {
 	}
 	b := brokers[i]
 	return append(slices.Clone(brokers), &broker{side: &side{name: name}, Process: b.Process, nodes: b.nodes,
-		d: b.d, topicSettings: []string{setting}})
+		d: b.d, warm: b.warm, topicSettings: []string{setting}})
 }
 
 func withFlushing(brokers []*broker) []*broker {
@@ -33,15 +30,4 @@ func withFlushing(brokers []*broker) []*broker {
 
 func withUnflushed(brokers []*broker) []*broker {
 	return withTopicSetting(brokers, pageCache, streambus, noFlushSetting)
-}
-
-// warmFlushing has the JVM compile Kafka's flush path, which the other warm-ups do not reach.
-func (s *suite) warmFlushing(ctx context.Context) error {
-	for _, b := range withFlushing(s.brokers) {
-		if b.name == kafkaFlush && s.broker("kafka").warm {
-			_, err := s.measure(ctx, b, load{name: "warm-up", shape: mediumBatches}, s.bytes/2)
-			return err
-		}
-	}
-	return nil
 }

@@ -9,36 +9,21 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/tempdir"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	var err error
-	if len(os.Args) > 1 && os.Args[1] == serveNATS {
-		err = runNATS(os.Args[2:])
-	} else {
-		err = run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	}
-	if err != nil {
-		if !errors.Is(err, flag.ErrHelp) {
-			fmt.Fprintln(os.Stderr, "peers:", err)
-		}
-		stop()
-		os.Exit(1)
-	}
-}
+func main() { command.Main("peers", run) }
 
 // plan is the parsed command line.
 type plan struct {
@@ -67,6 +52,17 @@ func (p *plan) only(load string) bool { return slices.Equal(p.loads, []string{lo
 // clustered reports whether the sides are clusters of three brokers.
 func (p *plan) clustered() bool {
 	return slices.Contains(p.loads, replicatedLoad) || slices.Contains(p.loads, scenariosLoad)
+}
+
+// backedBytes returns how much memory to back: enough for the page cache of the brokers' bulk loads and for their heaps.
+func (p *plan) backedBytes() int64 {
+	switch {
+	case !p.fill:
+		return 0
+	case p.clustered():
+		return replicas * (p.bytes + p.burst + 2<<30)
+	}
+	return max(2*p.bytes, p.bytes+p.burst) + 4<<30
 }
 
 // shortLoads names the loads of short.go in -loads.
@@ -144,6 +140,9 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 }
 
 func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
+	if len(args) > 0 && args[0] == serveNATS {
+		return runNATS(ctx, args[1:])
+	}
 	p, err := parse(args, errs)
 	if err != nil {
 		return err
@@ -151,10 +150,9 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	if err := p.check(p.chosen()); err != nil {
 		return err
 	}
-	backed := p.backedBytes()
-	release, err := keepBacked(backed)
+	backed, release, err := bare.KeepBacked(p.backedBytes())
 	if err != nil {
-		return fmt.Errorf("back %d MiB of memory (-fill=false skips this): %w", backed>>20, err)
+		return fmt.Errorf("back the memory (-fill=false skips this): %w", err)
 	}
 	defer release()
 	root, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-peers-")
@@ -258,7 +256,7 @@ func (p *paths) kafkaMissing() error {
 
 // describe prints settings and versions as comments, which do not keep benchstat from comparing two runs.
 func (p *plan) describe(out io.Writer, sides []side, backed int64) {
-	described, warmUp := settings, fmt.Sprintf("%d MiB are written to each side before it is measured", p.warmBytes()>>20)
+	described, warmUp := settings, fmt.Sprintf("%d MiB are written to each side before it is measured, and a whole burst before the sustained loads", p.warmBytes()>>20)
 	switch {
 	case p.only(replicatedLoad):
 		described, warmUp = replicatedSettings, replicatedWarmUp
@@ -300,11 +298,5 @@ func (p *plan) describe(out io.Writer, sides []side, backed int64) {
 		version, _ := exec.Command(p.baseline, "--version").Output() // a broken program fails later, at start
 		fmt.Fprintf(out, "# version-baseline: %s (%s)\n", filepath.Base(p.baseline), strings.Join(strings.Fields(string(version)), " "))
 	}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, d := range info.Deps {
-			if d.Path == "github.com/nats-io/nats-server/v2" {
-				fmt.Fprintf(out, "# version-nats: %s\n", d.Version)
-			}
-		}
-	}
+	fmt.Fprintf(out, "# version-nats: v%s\n", server.VERSION)
 }

@@ -3,37 +3,31 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
-	"os/exec"
+	"math"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/streambus/streambus/bench/internal/harness"
 )
 
 func TestReportPairsRounds(t *testing.T) {
-	all := results{streambus: {{"start/all": 1}, {"start/all": 6}}, "kafka": {{"start/all": 2}, {"start/all": 3}}}
+	all := results{streambus: {{"start/all": 1}, {"start/all": 6}}, "kafka": {{"start/all": 2}, {"start/all": 3}},
+		pageCache: {{"produce/client": 80}}}
 	var out bytes.Buffer
 	if err := reportShort(&out, all); err != nil {
 		t.Fatal(err)
 	}
 	const name = "BenchmarkPeer/measure=start-s/driver=all/better=less/peer=kafka/streambus=fsync\t1\t"
-	want := name + "1 streambus\t2 peer\t0.5 x-peer\n" + name + "6 streambus\t3 peer\t2 x-peer\n"
+	want := name + "1 streambus\t2 peer\t0.5 x-peer\n" + name + "6 streambus\t3 peer\t2 x-peer\n" +
+		"BenchmarkPeer/measure=produce-MB_s/driver=client/better=more/peer=none/streambus=page-cache\t1\t80 streambus\n"
 	if out.String() != want {
-		t.Errorf("got\n%swant\n%s", out.String(), want)
-	}
-}
-
-func TestShortLoadsAreReportedWithoutPeers(t *testing.T) {
-	var out bytes.Buffer
-	if err := reportShort(&out, results{streambus: {{"produce/client": 50}}, pageCache: {{"produce/client": 80}}}); err != nil {
-		t.Fatal(err)
-	}
-	const name = "BenchmarkPeer/measure=produce-MB_s/driver=client/better=more/peer=none/"
-	if want := name + "streambus=fsync\t1\t50 streambus\n" + name + "streambus=page-cache\t1\t80 streambus\n"; out.String() != want {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
 	}
 }
@@ -59,18 +53,13 @@ func (c *counter) offer(context.Context, string, harness.FixedRate) (_, _ []time
 
 // Warm-up must write over 1 GiB at any speed, because StreamBus writes its first GiB to new commit log files.
 func TestEachSideIsWarmedUp(t *testing.T) {
-	idle, err := harness.Start(t.TempDir(), func(_, _ string) (*exec.Cmd, error) { return exec.Command("sleep", "600"), nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = idle.Stop() }()
 	for _, atOnce := range []int{10_000, 30_000, 3_000_000} {
 		c := &counter{atOnce: atOnce}
 		p, err := parse([]string{"none"}, io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (&meter{plan: p, b: &broker{Process: idle, d: c}}).warm(t.Context()); err != nil {
+		if err := (&meter{plan: p, b: &broker{d: c}, got: figures{}}).warm(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if c.bytes <= 1<<30 {
@@ -93,7 +82,7 @@ func TestToolOutputIsParsed(t *testing.T) {
 		t.Errorf("consumer: %q", m)
 	}
 	line, err := benchLine("script: x\nBenchmarkLoad/scenario=peer/stage=up 5 7 p50-ns\nBenchmarkLoad/scenario=peer/stage=all 4000 1998.5 records/s 1640447 p50-ns\n")
-	if err != nil || line["p50-ns"] != 1640447 || line["records/s"] != 1998.5 {
+	if err != nil || math.Round(line["p50-sec"][0]*1e9) != 1640447 || line["records/s"][0] != 1998.5 {
 		t.Errorf("loadscript: %v, %v", line, err)
 	}
 	if _, err := benchLine("script: x\n"); err == nil {
@@ -199,11 +188,11 @@ func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
 func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 	all := results{
 		streambus: {
-			{"burst/1MB": 100, "burst/tail": 90, "synced/64KB": 50, "disk-read/tail": 0, "small-p99/mixed": 5},
-			{"burst/1MB": 200, "burst/tail": 140, "synced/64KB": 90, "disk-read/tail": 0, "small-p99/mixed": 5},
+			{"burst/1MB": 100, "burst/tail": 90, "synced/64KB": 50, "disk-read/tail": 0, "small-p99/mixed": 5, "e2e-p99w/steady": 8},
+			{"burst/1MB": 200, "burst/tail": 140, "synced/64KB": 90, "disk-read/tail": 0, "small-p99/mixed": 5, "e2e-p99w/steady": 12},
 		},
 		"kafka":  {{"disk-read/tail": 0}, {"disk-read/tail": 2}},
-		device:   {{"synced/64KB": 100}, {"synced/64KB": 100}},
+		device:   {{"synced/64KB": 100, "e2e-p50/steady": 1}, {"synced/64KB": 100, "e2e-p50/steady": 3}},
 		baseline: {{"small-p99/mixed": 10}, {"small-p99/mixed": 10}},
 	}
 	var out bytes.Buffer
@@ -212,6 +201,7 @@ func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 	}
 	for _, want := range []string{
 		"load=tail/measure=retained-ratio/better=more/peer=none\t1\t0.7 streambus\n",
+		"load=steady/measure=over-floor-ratio/better=less/peer=none\t1\t4 streambus\n",
 		"load=tail/measure=disk-read-MB/better=less/peer=kafka\t1\t0 streambus\t0 peer\n",
 		"load=64KB/measure=synced-MB_s/better=more/peer=device\t1\t90 streambus\t100 peer\t0.9 x-peer\n",
 		"load=mixed/measure=small-p99-us/better=less/peer=baseline\t1\t5 streambus\t10 peer\t0.5 x-peer\n",
@@ -219,6 +209,41 @@ func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 		if !strings.Contains(out.String(), "BenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
+	}
+}
+
+// The broker takes 1,000 MB/s for 4 GiB, and then 100 MB/s.
+func TestSustainedThroughputExcludesTheBurst(t *testing.T) {
+	p, err := parse([]string{"none"}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for sustained, want := range map[bool]string{false: "burst 1000", true: "sustained 100"} {
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			defer client.Close()
+			go func() {
+				for mb := 1; ; mb++ {
+					if _, err := harness.ReadFrame(server, nil); err != nil {
+						return
+					}
+					time.Sleep(time.Millisecond)
+					if mb*1e6 > 4<<30 {
+						time.Sleep(9 * time.Millisecond)
+					}
+					_, _ = server.Write(make([]byte, 4)) // after an error, the next read fails too
+				}
+			}()
+
+			measure, burst := (&suite{plan: p}).throughputOf(&broker{side: &side{}}, load{sustained: sustained}, p.bytes)
+			f := largeBatches.sized(burst, p.bytes)
+			empty := harness.Producer{Requests: func() []byte { return make([]byte, 4) }, InFlight: 1, AnyFrame: true}
+			f.bulk = []*producer{{Producer: empty, conn: harness.NewConn(client)}}
+			err := f.run(t.Context())
+			if got := fmt.Sprintf("%s %.6g", measure, f.throughput()); err != nil || got != want {
+				t.Errorf("got %s MB/s, want %s: %v", got, want, err)
+			}
+		})
 	}
 }
 

@@ -15,12 +15,8 @@ func (s *suite) memory(ctx context.Context, round int, l load) error {
 	ended := make([]time.Time, len(brokers))
 	for i, b := range brokers {
 		err := s.prepared(ctx, b, func(ctx context.Context) error {
-			f, err := newBulkLoad(ctx, b, l, 0, s.bytes)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			return f.run(ctx)
+			_, err := s.bulk(ctx, b, l, s.bytes)
+			return err
 		})
 		if err != nil {
 			return fmt.Errorf("load %s: %w", l.name, err)

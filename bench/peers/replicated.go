@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
 )
 
@@ -68,58 +67,30 @@ func (p *paths) clusters() []side {
 func (s *suite) replicated(ctx context.Context) error {
 	for _, b := range withFlushing(s.brokers) {
 		for _, l := range slices.Repeat(replicatedLoads[:2], replicatedWarmUps[b.name]) {
-			got, err := s.measureCluster(ctx, b, l, true)
+			l.rate, l.rounds = 4*l.rate, 2*l.rounds
+			got, err := s.measure(ctx, b, l, s.bytes)
 			if err != nil {
 				return err
 			}
 			s.progress("warm-up of %s, %s: %s", b.name, l.name, got.headline())
 		}
 	}
-	for round := range s.count {
-		for i, l := range replicatedLoads {
-			s.announce(round, i, len(replicatedLoads), l.name)
-			if l.rate > 0 {
-				if err := s.floor(ctx, round, l); err != nil {
-					return err
-				}
-			}
-			for _, b := range interleaved(withFlushing(s.brokers), round) {
-				got, err := s.measureCluster(ctx, b, l, false)
-				if err != nil {
-					return err
-				}
-				s.note(round, b.name, got)
-			}
-		}
-	}
-	return nil
+	return s.rounds(ctx, replicatedLoads)
 }
 
-// measureCluster runs a replicated load on a new topic. It also reports the smallest ISR at the end, because a cluster
-// that has dropped a follower does less work.
-func (s *suite) measureCluster(ctx context.Context, b *broker, l load, warmUp bool) (got figures, err error) {
+// onCluster runs a replicated load on a new topic. It also reports the smallest ISR at the end, because a cluster that has
+// dropped a follower does less work.
+func (s *suite) onCluster(ctx context.Context, b *broker, l load) (got figures, err error) {
 	d := b.d.(*clusterDriver)
-	err = s.isolated(ctx, b, func(ctx context.Context) (err error) {
-		rate, duration := l.rate, l.rounds*s.round
-		if warmUp {
-			rate, duration = 4*rate, 2*duration
-		} else if err := bare.Settle(ctx, s.root, s.settleTime); err != nil {
-			return err
-		}
-		if l.bytes > 0 {
-			got, err = b.fixedRate(ctx, replicatedPartitions, rate, l.bytes, duration)
-		} else {
-			got, err = s.fullSpeed(ctx, b, d, l)
-		}
-		if err == nil {
-			got["ISR"], err = d.smallestISR(ctx, b.topics[0])
-		}
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", l.name, err)
+	if l.rate > 0 {
+		got, err = b.fixedRate(ctx, replicatedPartitions, l.rate, l.bytes, l.rounds*s.round)
+	} else {
+		got, err = s.fullSpeed(ctx, b, d, l)
 	}
-	return got.of(l), nil
+	if err == nil {
+		got["ISR"], err = d.smallestISR(ctx, b.topics[0])
+	}
+	return got, err
 }
 
 // fullSpeed produces -mib, after -burst if the load is sustained, and then syncs the file system. Each byte counts
@@ -131,20 +102,15 @@ func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver, l lo
 	}
 	measure, burst := s.throughputOf(b, l, s.bytes)
 	values, cost := harness.Values(recordBytes), s.startWriting()
-	var measured time.Time
+	records := stretch{unmeasured: burst / recordBytes, total: (burst + s.bytes) / recordBytes}
 	_, cpu, err := harness.Timed(b.nodes, func() error {
-		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(sent int) bool {
-			if int64(sent)*recordBytes == burst {
-				measured = time.Now()
-			}
-			return int64(sent)*recordBytes < burst+s.bytes
-		})
+		_, err := d.produceWhile(ctx, topic, values, replicatedWindow, func(int) bool { return records.next() })
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	got, mb := figures{measure: float64(s.bytes) / 1e6 / time.Since(measured).Seconds()}, float64(burst+s.bytes)/1e6
+	got, mb := figures{measure: float64(s.bytes) / 1e6 / time.Since(records.began).Seconds()}, float64(burst+s.bytes)/1e6
 	err = cost.finish(got, mb, cpu)
 	got["synced"] = mb / time.Since(cost.begin).Seconds()
 	return got, err

@@ -11,7 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/stats"
 )
@@ -69,7 +72,7 @@ func (s *suite) runScenario(ctx context.Context, b *broker, name string) (got fi
 		// The stress scenario adds a tenth to its duration.
 		bounded, cancel := context.WithTimeout(ctx, s.round+s.round/10+scenarioOvertime)
 		defer cancel()
-		cmd := s.loadscriptCommand(bounded, args...)
+		cmd := command.New(bounded, s.loadscript, args...)
 		stop := sampleCPU(b.nodes)
 		output, exit := cmd.CombinedOutput()
 		cpu, err := stop()
@@ -98,21 +101,20 @@ func (s *suite) runScenario(ctx context.Context, b *broker, name string) (got fi
 func sampleCPU(nodes []*harness.Process) (stop func() ([]cpuSample, error)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var samples []cpuSample
-	done := make(chan error)
-	go func() {
+	var sampler errgroup.Group
+	sampler.Go(func() error {
 		for ctx.Err() == nil {
 			elapsed, cpu, err := harness.Timed(nodes, func() error { time.Sleep(200 * time.Millisecond); return nil })
 			if err != nil {
-				done <- fmt.Errorf("read the brokers' CPU time: %w", err)
-				return
+				return fmt.Errorf("read the brokers' CPU time: %w", err)
 			}
 			samples = append(samples, cpuSample{time.Now(), elapsed, cpu.Seconds() / elapsed.Seconds()})
 		}
-		done <- nil
-	}()
+		return nil
+	})
 	return func() ([]cpuSample, error) {
 		cancel()
-		err := <-done
+		err := sampler.Wait()
 		return samples, err
 	}
 }

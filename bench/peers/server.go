@@ -1,14 +1,10 @@
 package main
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"net"
-	"os"
-	"os/signal"
 	"strconv"
-	"syscall"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -16,7 +12,7 @@ import (
 // serveNATS is the subcommand that runs a NATS server: peers serve-nats DIR ADDR [always].
 const serveNATS = "serve-nats"
 
-func runNATS(args []string) error {
+func runNATS(ctx context.Context, args []string) error {
 	if len(args) < 2 {
 		return errors.New("want a directory and an address")
 	}
@@ -25,13 +21,7 @@ func runNATS(args []string) error {
 		return err
 	}
 	go s.Start()
-	if !s.ReadyForConnections(30 * time.Second) {
-		return errors.New("the server is not ready")
-	}
-	fmt.Println("ready", args[1])
-	ended := make(chan os.Signal, 1)
-	signal.Notify(ended, syscall.SIGTERM, os.Interrupt)
-	<-ended
+	<-ctx.Done()
 	s.Shutdown()
 	s.WaitForShutdown()
 	return nil

@@ -41,28 +41,17 @@ func (s *suite) warmUp(ctx context.Context, b *broker) error {
 	}
 	b.warm = true
 	s.progress("warm-up of %s", b.name)
-	return s.isolated(ctx, b, (&meter{plan: s.plan, b: b}).warm)
+	return s.isolated(ctx, b, (&meter{s.plan, b, figures{}}).warm)
 }
 
-// idle measures the CPU use of all brokers at once, without clients.
-func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err error) {
-	before, begin := make([]time.Duration, len(brokers)), time.Now()
-	for i, b := range brokers {
-		if before[i], err = b.CPU(); err != nil {
-			return err
-		}
+// idle measures the CPU use of all brokers at once, without clients. The measurements nest around one pause.
+func (s *suite) idle(ctx context.Context, round int, brokers []*broker) error {
+	if len(brokers) == 0 {
+		return sleep.For(ctx, s.round)
 	}
-	if err := sleep.For(ctx, s.round); err != nil {
-		return err
-	}
-	for i, b := range brokers {
-		after, err := b.CPU()
-		if err != nil {
-			return err
-		}
-		s.got.add(round, b.name, figures{"idle-CPU/all": 100 * (after - before[i]).Seconds() / time.Since(begin).Seconds()})
-	}
-	return nil
+	elapsed, cpu, err := harness.Timed(brokers[0].nodes, func() error { return s.idle(ctx, round, brokers[1:]) })
+	s.got.add(round, brokers[0].name, figures{"idle-CPU/all": 100 * cpu.Seconds() / elapsed.Seconds()})
+	return err
 }
 
 // meter measures one side in one round.
@@ -73,7 +62,7 @@ type meter struct {
 }
 
 func (m *meter) all(ctx context.Context) (err error) {
-	if err := m.throughput(ctx); err != nil {
+	if _, err := m.throughput(ctx, m.round); err != nil {
 		return err
 	}
 	if err := m.latency(ctx); err != nil {
@@ -85,19 +74,16 @@ func (m *meter) all(ctx context.Context) (err error) {
 	return m.programs(ctx)
 }
 
-// warmBytes returns the warm-up volume. By default it exceeds StreamBus's commit log, whose files are new until it
-// wraps.
+// warmBytes returns the warm-up volume. By default it exceeds the 1 GiB that StreamBus's commit log has before a burst
+// adds to it. Its files are new until it wraps.
 func (p *plan) warmBytes() int64 { return p.bytes * 2 / 5 }
 
 // warm pays the one-time costs: JIT compilation, StreamBus's commit log files, pools. It produces and consumes the
 // measured kind of record, at full speed and at a fixed rate. It uses larger records to reach warmBytes, which is
 // feasible even for a side that flushes each record.
 func (m *meter) warm(ctx context.Context) error {
-	topic, n, err := m.produceFor(ctx, 2*m.round, recordBytes)
+	n, err := m.throughput(ctx, 2*m.round)
 	if err != nil {
-		return err
-	}
-	if err := m.b.d.consume(ctx, topic, n); err != nil {
 		return err
 	}
 	const large = 16 << 10 // JetStream rejects more than 128 MB of unacknowledged records
@@ -110,7 +96,7 @@ func (m *meter) warm(ctx context.Context) error {
 	return err
 }
 
-// produceFor produces to a new topic at full speed for d.
+// produceFor measures production to a new topic at full speed for d.
 func (m *meter) produceFor(ctx context.Context, d time.Duration, bytes int) (topic string, n int, err error) {
 	if topic, err = m.b.topic(ctx, 1); err != nil {
 		return "", 0, err
@@ -118,30 +104,23 @@ func (m *meter) produceFor(ctx context.Context, d time.Duration, bytes int) (top
 	values := harness.Values(bytes)
 	until, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	n, err = m.b.d.produce(until, topic, values)
-	return topic, n, err
-}
-
-// throughput measures produce and consume at full speed.
-func (m *meter) throughput(ctx context.Context) error {
-	topic, err := m.b.topic(ctx, 1)
-	if err != nil {
-		return err
-	}
-	values, n := harness.Values(recordBytes), 0
 	elapsed, cpu, err := harness.Timed(m.b.nodes, func() (err error) {
-		until, cancel := context.WithTimeout(ctx, m.round)
-		defer cancel()
 		n, err = m.b.d.produce(until, topic, values)
 		return err
 	})
-	if err != nil {
-		return err
-	}
 	m.note("produce", n, elapsed, cpu)
-	elapsed, cpu, err = harness.Timed(m.b.nodes, func() error { return m.b.d.consume(ctx, topic, n) })
+	return topic, n, err
+}
+
+// throughput measures produce for d and then consume, both at full speed. It returns the number of records.
+func (m *meter) throughput(ctx context.Context, d time.Duration) (int, error) {
+	topic, n, err := m.produceFor(ctx, d, recordBytes)
+	if err != nil {
+		return 0, err
+	}
+	elapsed, cpu, err := harness.Timed(m.b.nodes, func() error { return m.b.d.consume(ctx, topic, n) })
 	m.note("consume", n, elapsed, cpu)
-	return err
+	return n, err
 }
 
 func (m *meter) note(what string, n int, elapsed, cpu time.Duration) {
@@ -180,12 +159,12 @@ func (m *meter) programs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for name, unit := range map[string]string{"ack-p50": "p50-ns", "ack-p99": "p99-ns", "e2e-p50": "e2e-p50-ns", "e2e-p99": "e2e-p99-ns"} {
+	for name, unit := range map[string]string{"ack-p50": "p50-sec", "ack-p99": "p99-sec", "e2e-p50": "e2e-p50-sec", "e2e-p99": "e2e-p99-sec"} {
 		v, ok := line[unit]
 		if !ok {
 			return fmt.Errorf("loadscript did not measure %s: increase BENCHTIME", unit)
 		}
-		m.got[name+"/loadscript"] = v / 1e3
+		m.got[name+"/loadscript"] = v[0] * 1e6
 	}
 	return nil
 }

@@ -118,7 +118,7 @@ func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
 // consumer has it, in the order of the schedule. The first error closes all connections. A batch that takes longer
 // than overloadLatency ends the run with errOverloaded.
 func (f *steadyLoad) run(ctx context.Context, requests int, watch func(time.Duration)) ([]time.Duration, error) {
-	clock, err := harness.NewSchedule(f.period())
+	clock, err := bare.NewSchedule(f.period())
 	if err != nil {
 		return nil, err
 	}

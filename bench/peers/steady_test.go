@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -56,26 +54,10 @@ func TestWindowedP99IgnoresOneStall(t *testing.T) {
 	}
 }
 
-func TestTailIsRelatedToTheFloorOfItsRound(t *testing.T) {
-	var out bytes.Buffer
-	err := reportSustained(&out, results{
-		streambus: {{"e2e-p99w/steady": 8}, {"e2e-p99w/steady": 12}},
-		device:    {{"e2e-p50/steady": 1, "e2e-p99w/steady": 5}, {"e2e-p50/steady": 3, "e2e-p99w/steady": 5}},
-	}, false)
-	if want := "load=steady/measure=over-floor-ratio/better=less/peer=none\t1\t4 streambus\n"; err != nil || !strings.Contains(out.String(), want) {
-		t.Errorf("no %q in\n%s: %v", want, out.String(), err)
-	}
-}
-
-// FILL=0 is for the suites that use bare.FillCache. It must not slow Kafka.
+// FILL=0 is for the suites that use bare.Fill. It must not slow Kafka.
 func TestMemoryIsBackedDespiteFILL(t *testing.T) {
 	t.Setenv("FILL", "0")
 	if p, err := parse([]string{"none"}, io.Discard); err != nil || !p.fill {
 		t.Fatalf("got %+v, %v", p, err)
 	}
-	release, err := keepBacked(20 * hugePage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	release()
 }

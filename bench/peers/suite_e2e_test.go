@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,16 +11,21 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
+// runTiny runs one round at a tiny size with its data in dir, and returns the output.
+func runTiny(t *testing.T, dir string, args ...string) string {
+	t.Setenv("TMPDIR", dir)
+	var out, errs strings.Builder
+	args = append(args, "-bin", testenv.Bin(t), "-mib", "16", "-burst", "16", "-count", "1", "-fill=false", "-settle", "0", "none")
+	if err := run(t.Context(), args, &out, &errs); err != nil {
+		t.Fatalf("%v\n%s", err, &errs)
+	}
+	return out.String()
+}
+
 // TestSustainedLoads runs every sustained load that needs no Java at a tiny size, with StreamBus as its own baseline.
 func TestSustainedLoads(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
-	var out, errs bytes.Buffer
 	names := slices.DeleteFunc(loadNames(), func(name string) bool { return name == javaLoad })
-	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","),
-		"-mib", "16", "-burst", "16", "-round", "3ms", "-idle", "10ms", "-count", "1", "-fill=false", "-settle", "0", "none"}
-	if err := run(t.Context(), args, &out, &errs); err != nil {
-		t.Fatalf("%v\n%s", err, errs.String())
-	}
+	out := runTiny(t, t.TempDir(), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","), "-round", "3ms", "-idle", "10ms")
 	for _, want := range []string{
 		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/",
 		"load=tail/measure=disk-read-MB/", "load=stock/measure=synced-MB_s/better=more/peer=bare-server",
@@ -33,45 +37,34 @@ func TestSustainedLoads(t *testing.T) {
 		"load=history-1KB/measure=burst-MB_s/better=more/peer=new", "load=catch-up/measure=consume-MB_s/",
 		"load=sustained-stock/measure=sustained-MB_s/better=more/peer=device", "load=rate-1KiB/measure=e2e-p50-us/better=less/peer=bare-server",
 	} {
-		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {
-			t.Errorf("no %q in\n%s", want, out.String())
+		if !strings.Contains(out, "\nBenchmarkSustained/"+want) {
+			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
-	if !strings.Contains(out.String(), "\nBenchmarkUnflushed/load=stock/measure=burst-MB_s/") {
-		t.Errorf("no results without flushing in\n%s", out.String())
+	if !strings.Contains(out, "\nBenchmarkUnflushed/load=stock/measure=burst-MB_s/") {
+		t.Errorf("no results without flushing in\n%s", out)
 	}
 }
 
 // TestReplicatedLoads runs the replicated loads on three StreamBus brokers with TLS, at a tiny size.
 func TestReplicatedLoads(t *testing.T) {
-	t.Setenv("TMPDIR", testenv.MemDir(t)) // a broker whose flush stalls is fenced, and leaves the ISRs
-	var out, errs bytes.Buffer
-	args := []string{"-bin", testenv.Bin(t), "-loads", replicatedLoad, "-tls", "-mib", "16", "-burst", "16", "-round", "5ms", "-count", "1",
-		"-fill=false", "-settle", "0", "none"}
-	if err := run(t.Context(), args, &out, &errs); err != nil {
-		t.Fatalf("%v\n%s", err, errs.String())
-	}
+	// On a disk, a broker whose flush stalls is fenced, and leaves the ISRs.
+	out := runTiny(t, testenv.MemDir(t), "-loads", replicatedLoad, "-tls", "-round", "5ms")
 	const name = "Sustained/load=replicated-"
 	for _, want := range []string{name + "rate-tls/measure=e2e-p99-us/", name + "sustained-tls/measure=sustained-MB_s/",
 		name + "bulk-tls/measure=ISR-replicas/better=more/peer=none\t1\t3 streambus", "Stall/load=replicated-rate-tls/"} {
-		if !strings.Contains(out.String(), "\nBenchmark"+want) {
-			t.Errorf("no %q in\n%s", want, out.String())
+		if !strings.Contains(out, "\nBenchmark"+want) {
+			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
 }
 
 // TestScenarios checks that the suite finds each of its figures in the results of the real loadscript.
 func TestScenarios(t *testing.T) {
-	t.Setenv("TMPDIR", testenv.MemDir(t))
-	var out, errs bytes.Buffer
-	args := []string{"-bin", testenv.Bin(t), "-loads", scenariosLoad, "-bench", "spike", "-round", "1500ms", "-count", "1",
-		"-warm-up", "0", "-fill=false", "-settle", "0", "none"}
-	if err := run(t.Context(), args, &out, &errs); err != nil {
-		t.Fatalf("%v\n%s", err, errs.String())
-	}
+	out := runTiny(t, testenv.MemDir(t), "-loads", scenariosLoad, "-bench", "spike", "-round", "1500ms", "-warm-up", "0")
 	for _, unit := range scenarioUnits {
-		if !regexp.MustCompile(`\t[\d.e+-]+ ` + unit + `\t`).Match(out.Bytes()) {
-			t.Errorf("no finite %s in\n%s", unit, out.String())
+		if !regexp.MustCompile(`\t[\d.e+-]+ ` + unit + `\t`).MatchString(out) {
+			t.Errorf("no finite %s in\n%s", unit, out)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
@@ -85,6 +86,9 @@ func (p *plan) runs(side string, l load) bool {
 	if (side == kafkaFlush || side == pageCache) && (l.name == memoryLoad || l.name == catchUpLoad) { // durability does not matter
 		return false
 	}
+	if strings.HasPrefix(l.name, replicatedLoad) {
+		return p.only(replicatedLoad) && side != pageCache
+	}
 	return slices.Contains(p.loads, l.name) && (side != baseline || slices.Contains(p.baselineLoads, l.name))
 }
 
@@ -93,12 +97,20 @@ func (s *suite) running(l load, round int) []*broker {
 	return slices.DeleteFunc(interleaved(withUnflushed(withFlushing(s.brokers)), round), func(b *broker) bool { return !s.runs(b.name, l) })
 }
 
-// sustained runs the sustained loads. In a round the limits come first, and then each load on all sides.
+// sustained runs the sustained loads.
 func (s *suite) sustained(ctx context.Context) error {
 	if err := s.warmSustained(ctx); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !s.runs(streambus, l) })
+	err := s.rounds(ctx, slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !s.runs(streambus, l) }))
+	if err == nil && slices.Contains(s.loads, historyLoad) {
+		return s.history(ctx)
+	}
+	return err
+}
+
+// rounds measures loads. In a round the limits come first, and then each load on all sides.
+func (s *suite) rounds(ctx context.Context, chosen []load) error {
 	for round := range s.count {
 		if err := s.limits(ctx, round); err != nil {
 			return err
@@ -109,9 +121,6 @@ func (s *suite) sustained(ctx context.Context) error {
 				return err
 			}
 		}
-	}
-	if slices.Contains(s.loads, historyLoad) {
-		return s.history(ctx)
 	}
 	return nil
 }
@@ -157,7 +166,14 @@ func (s *suite) warmSustained(ctx context.Context) error {
 			}
 		}
 	}
-	return s.warmFlushing(ctx)
+
+	// A whole burst makes StreamBus grow its commit log, and the JVM compile Kafka's flush path.
+	for _, b := range slices.DeleteFunc(slices.Clone(withFlushing(s.brokers)), func(b *broker) bool { return !b.warm }) {
+		if _, err := s.measure(ctx, b, load{name: "warm-up", shape: mediumBatches}, s.bytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // limits measures the raw device and the bare server for the loads that are compared with them. On a file system without
@@ -214,6 +230,8 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 		}
 		d := time.Duration(float64(l.rounds*s.round) * float64(bytes) / float64(s.bytes))
 		switch bytes /= max(l.divisor, 1); {
+		case s.clustered():
+			got, err = s.onCluster(ctx, b, l)
 		case l.name == javaLoad:
 			got, err = s.java(ctx, b, bytes)
 		case l.name == catchUpLoad:

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/command"
 )
 
 // sweepLoad names the sweep in -loads.
@@ -43,7 +43,7 @@ func (s *suite) sweep(ctx context.Context, out io.Writer) error {
 	warmRate := fmt.Sprintf("%.0fKiB/s", float64(s.warmBytes()>>10)/warmUp.Seconds()+1)
 	for _, b := range s.brokers {
 		fmt.Fprintln(s.errs, "warming up", b.name)
-		text, err := s.loadscriptCommand(ctx, "run", "@std/latency.star", "--brokers", b.Addr, "--rate", warmRate,
+		text, err := command.New(ctx, s.loadscript, "run", "@std/latency.star", "--brokers", b.Addr, "--rate", warmRate,
 			"--duration", warmUp.String(), "--out", filepath.Join(s.root, "warm-up"), "--quiet").CombinedOutput()
 		if !measured(err) {
 			return fmt.Errorf("warm up %s: %w\n%s", b.name, err, text)
@@ -53,7 +53,7 @@ func (s *suite) sweep(ctx context.Context, out io.Writer) error {
 	if err := bare.Flush(s.root); err != nil {
 		return err
 	}
-	cmd := s.loadscriptCommand(ctx, append(args, strings.Fields(s.sweepFlags)...)...)
+	cmd := command.New(ctx, s.loadscript, append(args, strings.Fields(s.sweepFlags)...)...)
 	cmd.Stdout, cmd.Stderr = s.errs, s.errs
 	if err := cmd.Run(); !measured(err) {
 		return fmt.Errorf("loadscript sweep: %w", err)
@@ -100,11 +100,4 @@ func reportSweep(out io.Writer, points string) error {
 	}
 	_, err = io.WriteString(out, text.String())
 	return err
-}
-
-// loadscriptCommand returns a command that still writes its results when ctx is cancelled.
-func (p *paths) loadscriptCommand(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, p.loadscript, args...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	return cmd
 }

@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/internal/child"
+	"github.com/streambus/streambus/internal/regression"
 )
 
 //go:embed peer.star
@@ -96,17 +98,14 @@ func (p *paths) perfTools(ctx context.Context, addr, topic string, records int) 
 		return 0, 0, fmt.Errorf("consumer-perf-test reported no rate: %.600s", output)
 	}
 	if got, err := strconv.Atoi(m[3]); err != nil || got < records {
-		return 0, 0, fmt.Errorf("consumer-perf-test read %d of %s records: %w", got, n, err)
+		return 0, 0, fmt.Errorf("consumer-perf-test read %d of %s records: %.600s", got, n, output)
 	}
 	consumer, err = strconv.ParseFloat(m[2], 64)
 	return producer, consumer, err
 }
 
-// loadscriptExits holds the exit codes that leave results: passed, threshold failed, generator overloaded.
-var loadscriptExits = map[int]bool{0: true, 99: true, 95: true}
-
 // script runs peer.star against a broker and returns the results for the whole run, by unit.
-func (p *paths) script(ctx context.Context, addr, dir string, d time.Duration) (map[string]float64, error) {
+func (p *paths) script(ctx context.Context, addr, dir string, d time.Duration) (map[string][]float64, error) {
 	out, err := os.MkdirTemp(dir, "loadscript-")
 	if err != nil {
 		return nil, err
@@ -115,11 +114,10 @@ func (p *paths) script(ctx context.Context, addr, dir string, d time.Duration) (
 	if err := os.WriteFile(star, peerStar, 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, p.loadscript, "run", star, "--quiet", "--brokers", addr, "--duration", d.String(),
+	cmd := command.New(ctx, p.loadscript, "run", star, "--quiet", "--brokers", addr, "--duration", d.String(),
 		"--rate", strconv.Itoa(rate), "--out", out)
 	output, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if err != nil && (!errors.As(err, &exit) || !loadscriptExits[exit.ExitCode()]) {
+	if !measured(err) {
 		return nil, fmt.Errorf("loadscript: %w: %.1500s", err, output)
 	}
 	text, err := os.ReadFile(filepath.Join(out, "bench.txt"))
@@ -129,22 +127,13 @@ func (p *paths) script(ctx context.Context, addr, dir string, d time.Duration) (
 	return benchLine(string(text))
 }
 
-// benchLine parses the line of the stage "all".
-func benchLine(text string) (map[string]float64, error) {
-	for line := range strings.Lines(text) {
-		if !strings.HasPrefix(line, "Benchmark") || !strings.Contains(line, "stage=all") {
-			continue
+// benchLine parses the line of the stage "all". Its latencies are in seconds.
+func benchLine(text string) (map[string][]float64, error) {
+	all, err := regression.Parse([]byte(text), "bench.txt")
+	for name, line := range all {
+		if strings.Contains(name, "stage=all") {
+			return line, nil
 		}
-		f := strings.Fields(line)
-		values := map[string]float64{}
-		for i := 2; i+1 < len(f); i += 2 {
-			v, err := strconv.ParseFloat(f[i], 64)
-			if err != nil {
-				return nil, fmt.Errorf("bench.txt: %w", err)
-			}
-			values[f[i+1]] = v
-		}
-		return values, nil
 	}
-	return nil, fmt.Errorf("bench.txt has no line for the whole run: %.600s", text)
+	return nil, errors.Join(fmt.Errorf("bench.txt has no line for the whole run: %.600s", text), err)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -22,34 +21,15 @@ import (
 	"github.com/streambus/streambus/internal/cpufreq"
 )
 
-// configuration holds the "# key: value" lines above the results, in order.
-type configuration struct{ keys, values []string }
+// configuration holds the "# key: value" lines above the results, in order. They are comments, because benchstat would not
+// compare results whose configuration lines differ, as the commit and the date always do.
+type configuration struct{ strings.Builder }
 
 func (c *configuration) set(key, value string) {
-	if value = strings.Join(strings.Fields(value), " "); value == "" {
-		value = "unknown"
-	}
-	c.keys, c.values = append(c.keys, key), append(c.values, value)
+	fmt.Fprintf(c, "# %s: %s\n", key, cmp.Or(strings.Join(strings.Fields(value), " "), "unknown"))
 }
 
-func (c *configuration) value(key string) string {
-	for i, k := range c.keys {
-		if k == key {
-			return c.values[i]
-		}
-	}
-	return ""
-}
-
-// String formats the lines as comments. benchstat would not compare results whose configuration lines differ, as the
-// commit and the date always do.
-func (c *configuration) String() string {
-	var b strings.Builder
-	for i, k := range c.keys {
-		fmt.Fprintf(&b, "# %s: %s\n", k, c.values[i])
-	}
-	return b.String()
-}
+func (c *configuration) value(key string) string { return field(c.String(), "# "+key) }
 
 // describe returns the commit, the machine and the disk that holds dir. Undetermined values are "unknown".
 func describe(ctx context.Context, dir string) *configuration {
@@ -61,9 +41,9 @@ func describe(ctx context.Context, dir string) *configuration {
 	}
 	c.set("date", time.Now().UTC().Format(time.RFC3339))
 	c.set("machine", machine())
-	c.set("processor", field("/proc/cpuinfo", "model name"))
+	c.set("processor", field(read("/proc/cpuinfo"), "model name"))
 	c.set("cores", fmt.Sprint(runtime.NumCPU()))
-	c.set("memory", field("/proc/meminfo", "MemTotal"))
+	c.set("memory", field(read("/proc/meminfo"), "MemTotal"))
 	c.set("kernel", line("/proc/sys/kernel/osrelease"))
 	c.set("governor", governor())
 	m := mount(*cmp.Or(checks.MountOf(dir), &procfs.MountInfo{}))
@@ -216,10 +196,10 @@ func line(name string) string {
 	return strings.TrimSpace(first)
 }
 
-// field returns the value of "key : value" in a /proc file.
-func field(name, key string) string {
-	for s := bufio.NewScanner(strings.NewReader(read(name))); s.Scan(); {
-		if k, v, ok := strings.Cut(s.Text(), ":"); ok && strings.TrimSpace(k) == key {
+// field returns the value of "key : value" among the lines of a text.
+func field(text, key string) string {
+	for l := range strings.Lines(text) {
+		if k, v, ok := strings.Cut(l, ":"); ok && strings.TrimSpace(k) == key {
 			return strings.TrimSpace(v)
 		}
 	}

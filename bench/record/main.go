@@ -18,16 +18,14 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/tempdir"
 )
@@ -37,17 +35,7 @@ const (
 	incomplete  = "# incomplete: " // starts the output of a suite that failed
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
-		if !errors.Is(err, flag.ErrHelp) {
-			fmt.Fprintln(os.Stderr, "record:", err)
-		}
-		stop()
-		os.Exit(1)
-	}
-}
+func main() { command.Main("record", run) }
 
 // request is the parsed command line.
 type request struct {
@@ -110,7 +98,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	shown := out
 	if q.brief && !feedsProgram(out, errs) {
 		width := cmp.Or(columns.Of(out), 120)
-		shown = &progress{out: out, counts: !q.program, expected: q.expectedCases(ctx, c.String())}
+		shown = &progress{out: out, counts: !q.program, expected: q.expectedCases(ctx)}
 		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
 	}
 	both := io.MultiWriter(shown, &kept)
@@ -127,8 +115,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 }
 
 // commandLine joins a command's arguments, and quotes those that contain spaces.
-func commandLine(command []string) string {
-	words := slices.Clone(command)
+func commandLine(args []string) string {
+	words := slices.Clone(args)
 	for i, w := range words {
 		if strings.Contains(w, " ") {
 			words[i] = strconv.Quote(w)
@@ -191,14 +179,13 @@ func (q *request) replaceLast(output []byte) error {
 }
 
 // execute runs the benchmarks.
-func execute(ctx context.Context, command []string, tmp string, out, errs io.Writer) error {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+func execute(ctx context.Context, args []string, tmp string, out, errs io.Writer) error {
+	cmd := command.New(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "BENCH_ALL=1") // see testenv.Heavy
 	cmd.Stdout, cmd.Stderr = out, errs
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s: %w", command[0], err)
+		return fmt.Errorf("%s: %w", args[0], err)
 	}
 	return nil
 }

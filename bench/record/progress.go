@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,7 +25,6 @@ var (
 	resultLine = regexp.MustCompile(`(?m)^Benchmark(\S*?)(?:-\d+)?[ \t]+\d`)
 	// routineLine matches the other lines of the benchmark format, and go test's report of success.
 	routineLine = regexp.MustCompile(`^(# [a-z][^\sA-Z]*: |(goos|goarch|pkg|cpu): |Unit |ok\s|PASS$|$)`)
-	selection   = regexp.MustCompile(`(?m)^# command: .* -bench (\S+)`)
 	// shorten makes a benchmark's name fit a line.
 	shorten = strings.NewReplacer("Storage_", "", "durability=", "", "/", " ")
 )
@@ -63,27 +60,14 @@ func (p *progress) format(line string) string {
 	return count + shorten.Replace(m[1]) + "\n"
 }
 
-// expectedCases returns the number of benchmarks, or 0 if it is unknown. go test cannot list sub-benchmarks without running
-// them. So unless they can list themselves, it is that of the latest complete run with the -bench pattern of header.
-func (q *request) expectedCases(ctx context.Context, header string) int {
-	if q.list {
-		var names bytes.Buffer
-		_ = execute(ctx, append([]string{"env", "BENCH_LIST=1"}, q.command...), "", &names, io.Discard) // The real run reports errors.
-		return len(resultLine.FindAll(names.Bytes(), -1))
+// expectedCases returns the number of benchmarks, or 0 without -list. go test cannot list sub-benchmarks without running
+// them, so they run once. Slow ones see BENCH_LIST, and return at once.
+func (q *request) expectedCases(ctx context.Context) int {
+	if !q.list {
+		return 0
 	}
-	want := selection.FindStringSubmatch(header)
-	recorded, _ := filepath.Glob(filepath.Join(recordedDir, "*-"+q.name+"-*.txt")) // a bad pattern matches nothing
-	for _, file := range slices.Backward(append(recorded, q.lastFile())) {
-		text, _ := os.ReadFile(file) // an unreadable file has no pattern
-		got := selection.FindSubmatch(text)
-		if want == nil || got == nil || string(got[1]) != want[1] || bytes.HasPrefix(text, []byte(incomplete)) {
-			continue
-		}
-		names := map[string]bool{}
-		for _, m := range resultLine.FindAllSubmatch(text, -1) {
-			names[string(m[1])] = true
-		}
-		return len(names)
-	}
-	return 0
+	var names bytes.Buffer
+	once := slices.Concat([]string{"env", "BENCH_LIST=1"}, q.command, []string{"-test.count=1", "-test.benchtime=1x"})
+	_ = execute(ctx, once, "", &names, io.Discard) // The real run reports errors.
+	return len(resultLine.FindAll(names.Bytes(), -1))
 }

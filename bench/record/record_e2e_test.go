@@ -31,16 +31,13 @@ func TestFailedBenchmarksAreNotRecorded(t *testing.T) {
 	}
 }
 
-func TestLatestOutputIsSaved(t *testing.T) {
+func TestLatestOutputIsSavedWithAPortableCommand(t *testing.T) {
 	last := t.TempDir()
-	var out, errs bytes.Buffer
-	if err := run(context.Background(), []string{"-name", "x", "-last", last, "-exec", "--", "echo",
-		"BenchmarkX 1 5 ns/op"}, &out, &errs); err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(filepath.Join(last, "x.txt"))
-	if err != nil || string(text) != out.String() || !strings.Contains(out.String(), "\nBenchmarkX 1 5 ns/op\n") ||
-		!strings.Contains(out.String(), "\n# command: echo \"BenchmarkX") {
+	jars, _ := filepath.Abs("bin/jars") // after an error, $PWD is missing below
+	var out bytes.Buffer
+	err := run(t.Context(), []string{"-name", "x", "-last", last, "-exec", "--", "echo", "BenchmarkX 1", "-kafka=" + jars}, &out, io.Discard)
+	if text := read(filepath.Join(last, "x.txt")); err != nil || text != out.String() ||
+		!strings.Contains(text, "\n# command: echo \"BenchmarkX 1\" -kafka=$PWD/bin/jars\nBenchmarkX 1 -kafka=") {
 		t.Errorf("%v: kept %q, printed %q", err, text, out.String())
 	}
 }
@@ -72,18 +69,6 @@ func TestResultsBeforeAFailureAreKept(t *testing.T) {
 	left, _ := os.ReadDir(recorded)
 	if err == nil || len(left) > 0 || !bytes.HasPrefix(text, []byte("# incomplete: ")) || !bytes.HasSuffix(text, []byte("\nBenchmarkX 1 5 ns/op\n")) {
 		t.Errorf("%v: recorded %v, kept %q", err, left, text)
-	}
-}
-
-func TestCommandOmitsTheCheckoutsPath(t *testing.T) {
-	jars, err := filepath.Abs("bin/jars")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out, errs bytes.Buffer
-	err = run(t.Context(), []string{"-name", "x", "-last", t.TempDir(), "-exec", "--", "echo", "BenchmarkX 1", "-kafka=" + jars}, &out, &errs)
-	if err != nil || !strings.Contains(out.String(), "\n# command: echo \"BenchmarkX 1\" -kafka=$PWD/bin/jars\n") {
-		t.Errorf("%v: printed %q", err, out.String())
 	}
 }
 

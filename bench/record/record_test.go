@@ -67,19 +67,9 @@ func TestProgressCountsBenchmarksAndShowsFailures(t *testing.T) {
 	}
 }
 
-func TestExpectedCasesNeedACompleteRunOfTheSameSelection(t *testing.T) {
-	const header, lines = "# command: go test -bench A ./x\n", "BenchmarkA/1-2 1\nBenchmarkA/1-2 1\nBenchmarkA/2-2 1\n"
-	q := request{name: "x", last: t.TempDir()}
-	for before, want := range map[string]int{header: 2, incomplete + "\n" + header: 0, "# command: go test -bench B\n": 0} {
-		if err := os.WriteFile(q.lastFile(), []byte(before+lines), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		if got := q.expectedCases(t.Context(), header); got != want {
-			t.Errorf("after %q: got %d, want %d", before, got, want)
-		}
-	}
-	q.list, q.command = true, []string{"sh", "-c", "test $BENCH_LIST && echo BenchmarkA/1-2 1"}
-	if got := q.expectedCases(t.Context(), header); got != 1 {
+func TestBenchmarksAreListedOnce(t *testing.T) {
+	q := request{list: true, command: []string{"sh", "-c", `test "$BENCH_LIST $0" = "1 -test.count=1" && echo BenchmarkA/1-2 1`}}
+	if got := q.expectedCases(t.Context()); got != 1 {
 		t.Errorf("a suite lists one benchmark, but %d are expected", got)
 	}
 }

@@ -15,28 +15,17 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/internal/regression"
 	"github.com/streambus/streambus/internal/text"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
-		if !errors.Is(err, flag.ErrHelp) {
-			fmt.Fprintln(os.Stderr, "versus:", err)
-		}
-		stop()
-		os.Exit(1)
-	}
-}
+func main() { command.Main("versus", run) }
 
 // options is the parsed command line.
 type options struct {

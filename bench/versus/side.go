@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/internal/regression"
 	"github.com/streambus/streambus/internal/tempdir"
 )
@@ -145,9 +146,8 @@ func (s *side) run(ctx context.Context, pkg, pattern, benchtime string) ([]byte,
 	}
 	defer func() { _ = os.RemoveAll(tmp) }()
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, "-test.run", "^$", "-test.bench", pattern, "-test.benchtime", benchtime, "-test.benchmem")
+	cmd := command.New(ctx, program, "-test.run", "^$", "-test.bench", pattern, "-test.benchtime", benchtime, "-test.benchmem")
 	cmd.Dir, cmd.Env, cmd.Stderr = tmp, append(os.Environ(), "TMPDIR="+tmp), &stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second
 	text, err := cmd.Output()
 	if err != nil {

@@ -27,9 +27,12 @@ func StorageFlags() (dataGiB *float64) {
 func Listing() bool { return os.Getenv("BENCH_LIST") != "" }
 
 const (
-	defaultSpace = 2 << 30
+	// DefaultSpace is the default of Case.Space, and so the longest burst of a case.
+	DefaultSpace = 2 << 30
 	// warmUp is long enough for a load to reserve its first segments and to fill its pools.
 	warmUp = 200 * time.Millisecond
+	// From longRound on, each repetition of -count gets a new case. A shorter round would take less time than its setup.
+	longRound = time.Second
 )
 
 // Load handles records until the quota ends, and waits for those in flight. It may return earlier, as at the end of its
@@ -45,7 +48,7 @@ type Case struct {
 	// Figures adds the case's own figures after a measurement of Load.
 	Figures func(bare.Samples, *bare.Run)
 	// Space bounds the disk use. A case that has stored this many bytes is discarded and set up again, outside the
-	// measurement. The default is 2 GiB.
+	// measurement.
 	Space int64
 }
 
@@ -86,7 +89,9 @@ func Run(b *testing.B, name string, setUp func(*Scope) Case) {
 		switch {
 		case Listing():
 		case InSuite():
-			r.space = 0 // each repetition of -count gets a new case
+			if Round >= longRound {
+				r.space = 0
+			}
 			r.rounds(b).Report(b.ReportMetric)
 		default:
 			r.records(int64(b.N)).Report(b.ReportMetric)
@@ -170,7 +175,7 @@ func (r *runner) prepare(warm bool) {
 	if r.space <= 0 {
 		r.scope.close()
 		r.Case = r.setUp(&r.scope)
-		r.space, r.warm = cmp.Or(r.Space, defaultSpace), false
+		r.space, r.warm = cmp.Or(r.Space, DefaultSpace), false
 	}
 	if warm && !r.warm {
 		r.before()

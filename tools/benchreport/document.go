@@ -35,26 +35,22 @@ const volumeDir = "volume"
 
 // writeDocs writes benchmarks.md and the README's chart to dir.
 func writeDocs(results, dir string, errs io.Writer) error {
-	text, err := document(results)
+	d, err := document(results)
 	if err != nil {
 		return err
 	}
-	s, err := published(results)
-	if err != nil {
-		return err
-	}
-	return writeFiles(dir, map[string]string{"benchmarks.md": text, chartFile: readmeChart(s)}, errs)
+	return writeFiles(dir, map[string]string{"benchmarks.md": d.b.String(), chartFile: readmeChart(d.results)}, errs)
 }
 
 // document returns benchmarks.md for the results in dir. It leaves out the rows and sections that have no results.
-func document(dir string) (string, error) {
+func document(dir string) (*doc, error) {
 	s, err := published(dir)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	volume, err := published(filepath.Join(dir, volumeDir))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	for i := range volume {
 		for j := range volume[i].lines {
@@ -77,7 +73,7 @@ func document(dir string) (string, error) {
 	d.sentences("Degraded brokers", "One broker of three has a fault, and producers use `acks=all` "+method("degraded-brokers")+".", degraded)
 	d.sentences("Features", "Each feature has a suite of its own "+method("features")+".", features)
 	d.preflight()
-	return d.b.String(), nil
+	return d, nil
 }
 
 // preflight lists the runs that started on a machine that failed a check.

@@ -14,27 +14,20 @@ import (
 	"testing"
 )
 
+const recorded = "../../bench/results"
+
 // The generated page must match the recorded results.
 func TestDocumentIsCurrent(t *testing.T) {
-	want := pageOf(t, "../../bench/results")
-	if got, err := os.ReadFile("../../docs/reference/benchmarks.md"); err != nil || string(got) != want {
-		t.Errorf("docs/reference/benchmarks.md does not match bench/results (%v): run make docs", err)
+	d := docOf(t, recorded)
+	for name, want := range map[string]string{"benchmarks.md": d.b.String(), chartFile: readmeChart(d.results)} {
+		if textOf(t, "../../docs/reference", name) != want {
+			t.Errorf("docs/reference/%s does not match bench/results: run make docs", name)
+		}
 	}
-	for _, dir := range []string{"../../bench/results", "../../bench/results/volume"} {
-		s, err := published(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if want := readmeChart(s); filepath.Base(dir) != volumeDir {
-			if got, err := os.ReadFile("../../docs/reference/" + chartFile); err != nil || string(got) != want {
-				t.Errorf("%s does not match bench/results (%v): run make docs", chartFile, err)
-			}
-		}
-		runs, _ := filepath.Glob(dir + "/*.txt") // the pattern is valid
-		for _, name := range runs {
-			if !slices.ContainsFunc(s.runs(), func(r result) bool { return r.file == filepath.Base(name) }) && !strings.Contains(name, "-baseline-") {
-				t.Errorf("%s is superseded by runs of a newer commit: remove it", name)
-			}
+	runs := slices.Concat(d.results, d.volume).runs()
+	for _, name := range recordedFiles() {
+		if !slices.ContainsFunc(runs, func(r result) bool { return recorded+"/"+r.file == name }) && !strings.Contains(name, "-baseline-") {
+			t.Errorf("%s is superseded by runs of a newer commit: remove it", name)
 		}
 	}
 }
@@ -45,27 +38,42 @@ func recordedFiles() []string {
 	return append(local, volume...)
 }
 
-// pageOf returns benchmarks.md for the results in dir.
-func pageOf(t *testing.T, dir string) string {
+// docOf returns the page and the pooled results of dir.
+func docOf(t *testing.T, dir string) *doc {
 	t.Helper()
-	text, err := document(dir)
+	d, err := document(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return text
+	return d
 }
 
-// reportOf returns the full report of a results file, in Markdown.
-func reportOf(t *testing.T, file string) string {
+// pageOf returns benchmarks.md for the results in dir.
+func pageOf(t *testing.T, dir string) string { return docOf(t, dir).b.String() }
+
+// textOf returns the content of a file.
+func textOf(t *testing.T, path ...string) string {
 	t.Helper()
-	s, err := readFiles([]string{file})
+	text, err := os.ReadFile(filepath.Join(path...))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var b strings.Builder
-	v := newView(s.pooled())
-	v.markdown(&b)
-	return b.String()
+	return string(text)
+}
+
+// reportsOf returns the full report of results files, in Markdown and in HTML.
+func reportsOf(t *testing.T, files ...string) (markdown, html string) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := run(append([]string{"report", "-o", dir}, files...), io.Discard, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	return textOf(t, dir, "benchmarks.md"), textOf(t, dir, "benchmarks.html")
+}
+
+func reportOf(t *testing.T, file string) string {
+	markdown, _ := reportsOf(t, file)
+	return markdown
 }
 
 func wantAll(t *testing.T, text string, parts ...string) {
@@ -89,21 +97,14 @@ func record(t *testing.T, dir, file, date string, lines ...string) string {
 }
 
 func TestReportsAnswerTheQuestionsInOrder(t *testing.T) {
-	s, err := published("../../bench/results")
-	dir := t.TempDir()
-	if err := errors.Join(err, writeReport(s, dir, io.Discard)); err != nil {
-		t.Fatal(err)
-	}
-	html, err := os.ReadFile(filepath.Join(dir, "benchmarks.html"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	files, _ := filepath.Glob(recorded + "/*.txt") // the pattern is valid
+	_, html := reportsOf(t, files...)
 	pictures := regexp.MustCompile(`(?s)^[^<]*<section><h2>Are the targets met.*<svg.*StreamBus / Kafka.*<svg.*Latency percentiles.*<svg`)
-	if _, main, _ := strings.Cut(string(html), `<main class="wrap">`); !pictures.MatchString(strings.Split(main, "<table")[0]) {
+	if _, main, _ := strings.Cut(html, `<main class="wrap">`); !pictures.MatchString(strings.Split(main, "<table")[0]) {
 		t.Errorf("the report does not open with %s", pictures)
 	}
 	order := regexp.MustCompile(`(?s)Are the targets met.*compare with Kafka.*oth flushing.*How near is the hardware.*Stretch goals`)
-	if !order.Match(html) || !order.MatchString(pageOf(t, "../../bench/results")) {
+	if !order.MatchString(html) || !order.MatchString(pageOf(t, recorded)) {
 		t.Errorf("the report or the page does not match %s", order)
 	}
 }
@@ -112,11 +113,7 @@ func TestReportsAnswerTheQuestionsInOrder(t *testing.T) {
 func TestRecordedResultsCanBeCompared(t *testing.T) {
 	configuration := regexp.MustCompile(`(?m)^([a-z][^\sA-Z]*):\s`)
 	for _, name := range recordedFiles() {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range configuration.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range configuration.FindAllStringSubmatch(textOf(t, name), -1) {
 			if !slices.Contains([]string{"goos", "goarch", "pkg", "cpu"}, m[1]) {
 				t.Errorf(`%s has the configuration line %q: print it as a comment, "# %[2]s: …"`, name, m[1])
 			}
@@ -161,10 +158,7 @@ func TestChartIsShownOnlyWithItsPoints(t *testing.T) {
 
 // A renamed benchmark or unit must not make a line disappear from the page.
 func TestEachSentenceHasItsFigures(t *testing.T) {
-	s, err := published("../../bench/results")
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := docOf(t, recorded).results
 	for _, one := range slices.Concat(degraded, features) {
 		r, _ := s.find(one.bench)
 		for _, ref := range figureReference.FindAllString(one.text, -1) {
@@ -218,27 +212,15 @@ func TestReportIsSelfContained(t *testing.T) {
 	dir := t.TempDir()
 	in := record(t, dir, "r.txt", "2026-01-01T00:00:00Z",
 		"BenchmarkA_B/x=<1>-2 7 12.5 MB/s 333 p99-us 0.7 x-sink 0.6 x-sink:min 0.8 x-sink:max", "BenchmarkA_B/x=2-2 7 2000 MB/s")
-	if err := run([]string{"report", "-o", dir, in}, io.Discard, io.Discard); err != nil {
-		t.Fatal(err)
+	markdown, html := reportsOf(t, in)
+	for _, text := range []string{markdown, html} {
+		wantAll(t, text, "12.5", "333 µs", "0.7", "2,000", "<svg", "c-r.txt")
 	}
-	html, err := os.ReadFile(filepath.Join(dir, "benchmarks.html"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	md, err := os.ReadFile(filepath.Join(dir, "benchmarks.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"12.5", "333 µs", "0.7", "2,000", "<svg", "c-r.txt"} {
-		if !bytes.Contains(html, []byte(want)) || !bytes.Contains(md, []byte(want)) {
-			t.Errorf("%q is missing", want)
-		}
-	}
-	if bytes.Contains(html, []byte("arget")) || bytes.Contains(html, []byte("Kafka")) {
+	if strings.Contains(html, "arget") || strings.Contains(html, "Kafka") {
 		t.Error("the page speaks of suites that have not run")
 	}
-	if bytes.Contains(html, []byte("x=<1>")) || bytes.Contains(html, []byte("src=")) ||
-		bytes.Count(html, []byte("href=")) != bytes.Count(html, []byte(`href="#`)) {
+	if strings.Contains(html, "x=<1>") || strings.Contains(html, "src=") ||
+		strings.Count(html, "href=") != strings.Count(html, `href="#`) {
 		t.Error("the page has an unescaped name or an external link")
 	}
 }

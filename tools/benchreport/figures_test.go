@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,23 +13,16 @@ var quotation = regexp.MustCompile(`(?m)^<!-- from bench/results\n((?:\S+ \S+ [\
 
 // Each quoted figure must be the pooled result to the digits given, so the manual cannot pick a run.
 func TestManualQuotesPooledFigures(t *testing.T) {
-	s, err := published("../../bench/results")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var manual []byte
+	s := docOf(t, recorded).results
+	var manual string
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
 		pages, _ := filepath.Glob("../../" + pattern) // the patterns are valid
 		for _, page := range pages {
-			text, err := os.ReadFile(page)
-			if err != nil {
-				t.Fatal(err)
-			}
-			manual = append(manual, text...)
+			manual += textOf(t, page)
 		}
 	}
-	all := quotation.FindAllStringSubmatch(string(manual), -1)
-	if n := strings.Count(string(manual), "<!-- from "); n == 0 || n != len(all) {
+	all := quotation.FindAllStringSubmatch(manual, -1)
+	if n := strings.Count(manual, "<!-- from "); n == 0 || n != len(all) {
 		t.Errorf("%d of %d quotations are well-formed", len(all), n)
 	}
 	for _, m := range all {
@@ -49,7 +41,7 @@ func TestManualQuotesPooledFigures(t *testing.T) {
 		}
 	}
 	required, _ := checkTargets(s)
-	if claim := "[" + share(withVerdict(required, measured...), "measured performance targets") + "]"; !strings.Contains(string(manual), claim) {
+	if claim := "[" + share(withVerdict(required, measured...), "measured performance targets") + "]"; !strings.Contains(manual, claim) {
 		t.Errorf("the README does not say %s", claim)
 	}
 }

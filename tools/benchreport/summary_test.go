@@ -36,10 +36,9 @@ func TestSummaryGolden(t *testing.T) {
 }
 
 func TestManualQuotesTheSummary(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/benchmarking.md")
-	_, sample, found := strings.Cut(string(manual), "```text\n")
-	if err != nil || !found {
-		t.Fatalf("the manual has no sample (%v)", err)
+	_, sample, found := strings.Cut(textOf(t, "../../docs/benchmarking.md"), "```text\n")
+	if !found {
+		t.Fatal("the manual has no sample")
 	}
 	sample, _, _ = strings.Cut(sample, "```")
 	_, got := summaryOf(t, "testdata/results.txt", 80)
@@ -52,8 +51,7 @@ func TestStorageSummaryIsOneScreen(t *testing.T) {
 	if rows, lines := strings.Count(got, "\n  "), strings.Count(got, "\n"); rows != len(screenRows) || lines > 24 {
 		t.Errorf("%d rows in %d lines:\n%s", rows, lines, got)
 	}
-	readme, _ := os.ReadFile("../../README.md")
-	_, sample, _ := strings.Cut(string(readme), "```text\nFlushed")
+	_, sample, _ := strings.Cut(textOf(t, "../../README.md"), "```text\nFlushed")
 	wantAll(t, got, append(strings.SplitN(sample, "\n", 3)[:2], "1.24 ±26%  faster", "1.16 ±23%  no clear gain", "less memory")...)
 
 	s[0].config["filesystem"] = "tmpfs on /tmp"
@@ -64,12 +62,8 @@ func TestStorageSummaryIsOneScreen(t *testing.T) {
 func TestSummariesFitAndDoNotDisturbResults(t *testing.T) {
 	for _, file := range recordedFiles() {
 		want, summary := summaryOf(t, file, 80)
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
 		both := filepath.Join(t.TempDir(), filepath.Base(file))
-		if err := os.WriteFile(both, append([]byte(summary), text...), 0o644); err != nil {
+		if err := os.WriteFile(both, []byte(summary+textOf(t, file)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := readFiles([]string{both}); err != nil || !reflect.DeepEqual(got, want) {

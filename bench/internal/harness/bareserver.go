@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/engine/disk"
 )
 
@@ -235,7 +236,7 @@ func (s *BareServer) commit() error {
 // PaceBare sends records to a BareServer at a fixed rate while more returns true. It passes each latency, from the
 // scheduled time to the acknowledgement, to acked.
 func PaceBare(c *Conn, rate, recordBytes int, more func() bool, acked func(time.Duration)) error {
-	clock, err := NewSchedule(time.Second / time.Duration(rate))
+	clock, err := bare.NewSchedule(time.Second / time.Duration(rate))
 	if err != nil {
 		return err
 	}

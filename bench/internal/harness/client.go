@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/bench/bare"
 )
 
 // Values returns values to cycle through. They are half random, so they compress by about half, and none repeats within a
@@ -103,7 +105,7 @@ func Age(value []byte) time.Duration {
 
 // Pace calls send for each record at its scheduled time, with a new value that starts with that time.
 func (f FixedRate) Pace(send func(value []byte) error) error {
-	s, err := NewSchedule(time.Second / time.Duration(f.Rate))
+	s, err := bare.NewSchedule(time.Second / time.Duration(f.Rate))
 	if err != nil {
 		return err
 	}

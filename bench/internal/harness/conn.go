@@ -26,9 +26,11 @@ func Dial(addr string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c = Secure(addr, c)
-	return &Conn{Conn: c, in: bufio.NewReaderSize(c, 64<<10)}, nil
+	return NewConn(Secure(addr, c)), nil
 }
+
+// NewConn returns a Conn that owns c.
+func NewConn(c net.Conn) *Conn { return &Conn{Conn: c, in: bufio.NewReaderSize(c, 64<<10)} }
 
 // ReadFrame reads one frame, reusing buf if it is large enough, and returns its body. Unlike wire.ReadFrame, it trusts
 // the size prefix and so never copies a frame.

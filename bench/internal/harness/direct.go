@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -23,12 +22,12 @@ type DirectFile struct {
 
 // CreateDirect returns errors.ErrUnsupported if the file system lacks O_DIRECT or fallocate.
 func CreateDirect(dir string, fileBytes int64, bufBytes int) (*DirectFile, error) {
-	arena, err := disk.NewArena(bufBytes + HugePage)
+	arena, err := disk.NewArena(bufBytes + bare.HugePage)
 	if err != nil {
 		return nil, err
 	}
 	arena.UseHugePages()
-	f := &DirectFile{arena: arena, Buf: AlignHuge(arena.Bytes())[:bufBytes]}
+	f := &DirectFile{arena: arena, Buf: bare.AlignHuge(arena.Bytes())[:bufBytes]}
 	copy(f.Buf, bare.Payload(bufBytes))
 	if f.File, err = os.OpenFile(filepath.Join(dir, "device"), os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600); err != nil {
 		_ = arena.Free() // unmapping a mapping does not fail
@@ -57,9 +56,3 @@ func fdatasync(f *os.File) error { return os.NewSyscallError("fdatasync", unix.F
 
 // Remove ignores errors: the data is synced, and the directory is removed at the end in any case.
 func (f *DirectFile) Remove() { _, _, _ = f.arena.Free(), f.Close(), os.Remove(f.Name()) }
-
-// HugePage is the size of a transparent huge page.
-const HugePage = 2 << 20
-
-// AlignHuge returns mem from its first huge page boundary.
-func AlignHuge(mem []byte) []byte { return mem[-uintptr(unsafe.Pointer(&mem[0]))%HugePage:] }

@@ -7,7 +7,6 @@
 //	bareserver.go   the baseline server
 //	direct.go       a file that a baseline writes by direct I/O
 //	client.go       loads of a full client, at full speed and at a fixed rate
-//	schedule.go     the clock of an open loop
 //	stall.go        the probes that attribute the worst latency of an open loop
 //	conn.go         a raw connection, and the requests that set up a load
 //	produce.go      Produce requests, and a pipelining producer

@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"bufio"
 	"net"
 	"strings"
 	"testing"
@@ -60,7 +59,7 @@ func TestProducerLimitsRequestsInFlightAndStopsAtAnError(t *testing.T) {
 		}()
 		go func() {
 			p := Producer{Requests: Prebuilt("t", 0, batchOf(1)), InFlight: 2}
-			done <- p.Run(&Conn{Conn: client, in: bufio.NewReader(client)}, func() (time.Time, bool) { return time.Now(), true },
+			done <- p.Run(NewConn(client), func() (time.Time, bool) { return time.Now(), true },
 				func(time.Duration) { acked++ })
 		}()
 		for i, code := range []wire.ErrorCode{wire.CodeNone, wire.CodeCorruptMessage} {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/streambus/streambus/bench/bare"
 )
 
 const (
@@ -111,7 +113,7 @@ func (w *stallWatch) isOverdue() bool {
 // probeMachine runs the idle timer until the load is over, and wakes the disk's probe.
 func (w *stallWatch) probeMachine(overdue chan<- struct{}) error {
 	defer close(overdue)
-	timer, err := NewSchedule(probePeriod)
+	timer, err := bare.NewSchedule(probePeriod)
 	if err != nil {
 		return err
 	}
