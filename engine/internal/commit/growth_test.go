@@ -81,6 +81,19 @@ func TestFilesGrowWithTheLoad(t *testing.T) {
 	})
 }
 
+// A new log's first burst leaves files of all sizes, and the oldest are the smallest.
+func TestRestartKeepsTheLargestFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := newDisk(t)
+		for seq, size := range []int{initialBytes, initialBytes, fullBytes, fullBytes, initialBytes} {
+			if err := disk.ReplaceFile(fs, fileName(testDir, uint64(seq)), make([]byte, size)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		startGrowing(t, fs, 0).wantSizes(fullBytes, fullBytes)
+	})
+}
+
 // Placed batches fill no file, so it is their backlog that asks for a larger one.
 func TestPreparedFileIsEnlarged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,7 +1,9 @@
 package commit
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"syscall"
 )
 
@@ -86,6 +88,22 @@ func (s *supply) fitDisk() {
 	for _, f := range surplus {
 		_ = s.o.FS.Remove(f.name) // A checkpoint covers it. If this fails, the next start removes it.
 	}
+}
+
+// removeSurplus removes the adopted spares beyond Options.Files. It keeps the largest, so that the log need not grow and
+// zero-fill its files again.
+func (s *supply) removeSurplus() error {
+	if len(s.spare) > s.o.Files {
+		slices.SortStableFunc(s.spare, func(a, b spareFile) int {
+			return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.written, b.written))
+		})
+	}
+	for ; len(s.spare) > s.o.Files; s.spare = s.spare[1:] {
+		if err := s.o.FS.Remove(s.spare[0].name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // createSpare creates an empty file. Unless rotation or a waiting frame requires it, Options.Claim must grant its space.

@@ -87,6 +87,9 @@ func openSupply(o Options, at LSN) (*supply, error) {
 		}
 		s.seq = seq + 1
 	}
+	if err := s.removeSurplus(); err != nil {
+		return nil, err
+	}
 	if err := s.checkFreeSpace(); err != nil {
 		return nil, err
 	}
@@ -121,7 +124,7 @@ func (s *supply) spareName() string {
 	return path.Join(s.o.Dir, strconv.Itoa(s.names)+spareSuffix)
 }
 
-// adopt keeps a spare if it has a permitted size and is needed, and removes it otherwise.
+// adopt keeps a spare if it has a permitted size, and removes it otherwise.
 func (s *supply) adopt(name string) error {
 	f, err := s.o.FS.Open(name)
 	if err != nil {
@@ -135,7 +138,7 @@ func (s *supply) adopt(name string) error {
 	if err != nil {
 		return err
 	}
-	if size != s.o.sizeFor(size) || len(s.spare) >= s.o.Files {
+	if size != s.o.sizeFor(size) {
 		return s.o.FS.Remove(name)
 	}
 	s.spare, s.size = append(s.spare, spareFile{name, size, written}), max(s.size, size)
