@@ -2,6 +2,7 @@ package commit
 
 import (
 	"errors"
+	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -54,7 +55,8 @@ type Options struct {
 	QueueBytes   int64  // maximum queued bytes
 	Placing      bool   // Target may place batches. Releases before file version 3 cannot read such a log
 
-	Burst BurstLimits
+	Burst  BurstLimits
+	Logger *slog.Logger // required if Burst.Grows is set
 
 	// Direct lets frames bypass the page cache. DirectRefused, which may be nil, is called if the file system
 	// then refuses one.

@@ -85,6 +85,9 @@ func (s *supply) fitDisk() {
 	}
 	s.mu.Unlock()
 
+	if len(surplus) > 0 {
+		s.o.Logger.Info("shrinking the commit log, because the free space has shrunk", "dir", s.o.Dir, "removed_files", len(surplus), "free_bytes", free)
+	}
 	for _, f := range surplus {
 		_ = s.o.FS.Remove(f.name) // A checkpoint covers it. If this fails, the next start removes it.
 	}
@@ -110,13 +113,18 @@ func (s *supply) removeSurplus() error {
 func (s *supply) createSpare(size int64) (*emptyFile, error) {
 	s.mu.Lock()
 	optional := len(s.used) >= minFiles && s.required == 0
+	grows, limit := len(s.used) == s.o.Files, s.limit
 	s.mu.Unlock()
+
 	if optional && s.o.Claim != nil {
 		release, ok := s.o.Claim(size)
 		if !ok {
 			return nil, fmt.Errorf("another commit-log file would use the reserve: %w", syscall.ENOSPC)
 		}
 		defer release()
+	}
+	if grows && s.o.Burst.Grows {
+		s.o.Logger.Info("growing the commit log for a burst", "dir", s.o.Dir, "limit_bytes", limit)
 	}
 	return beginSpare(s.o.FS, s.spareName(), size)
 }
