@@ -125,7 +125,7 @@ func TestALastingOverloadIsAbsorbedOnceAndNeverStalls(t *testing.T) {
 		for range 10 {
 			must(t, x.run(3e6))
 			if s := x.e.Stats(); s.ReplayBytes > 5*burstFile || s.Background[pace.WriteBack].UrgentBytes > 0 {
-				t.Fatalf("the debt is %d bytes, and write-back has done %+v", s.ReplayBytes, s.Background[pace.WriteBack])
+				t.Fatalf("%d bytes are uncovered, and write-back has done %+v", s.ReplayBytes, s.Background[pace.WriteBack])
 			}
 		}
 		if x.longest > 8*burstFlush || x.commitFiles() > 16 {
@@ -138,24 +138,24 @@ func TestAPowerCutInABurstLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newBurstLoad(t, func(*Options) {})
 		var largest int64
-		for seed := range uint64(6) { // while the log absorbs, while a checkpoint pays, and afterwards
+		for seed := range uint64(6) { // while the log absorbs, during the checkpoint, and afterwards
 			must(t, x.run(6e6))
 			largest = max(largest, x.e.Stats().ReplayBytes)
 			x.checkPowerCut(seed, float64(seed%2)/2)
 		}
 		if largest < 7*burstFile {
-			t.Errorf("the debt reached only %d bytes", largest)
+			t.Errorf("at most %d bytes were uncovered", largest)
 		}
 	})
 }
 
-func TestTheDebtIsPaidAndItsSpaceGivenBack(t *testing.T) {
+func TestABurstIsCheckpointedAndItsSpaceGivenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newBurstLoad(t, func(o *Options) { o.TidyInterval = time.Second })
 		must(t, x.run(13e6))
 		time.Sleep(5 * time.Second)
-		if debt := x.e.Stats().ReplayBytes; debt > 2*burstFile || x.commitFiles() < 7 {
-			t.Errorf("after a burst, the debt is %d bytes, and %d files remain for the next one", debt, x.commitFiles())
+		if uncovered := x.e.Stats().ReplayBytes; uncovered > 2*burstFile || x.commitFiles() < 7 {
+			t.Errorf("after a burst, %d bytes are uncovered, and %d files remain for the next one", uncovered, x.commitFiles())
 		}
 
 		x.setCapacity(64 << 20)

@@ -8,9 +8,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/pace"
 )
 
-// The commit log makes a batch durable, so the write-back of its segment can wait. The debt is the part of the log that no
-// checkpoint covers yet, and the room is what the log can still take. One rule shares the disk between commits and the
-// background writes that pay the debt, much as Linux throttles dirty pages. It scales their usual pace:
+// The commit log makes a batch durable, so the write-back of its segment can wait. One rule shares the disk between commits
+// and the background writes, which are write-back and checkpoints, much as Linux throttles dirty pages. It scales their usual pace
+// by how much of the log no checkpoint covers yet:
 //
 //	share │                              ╱
 //	    1 ┤· · · · · · · · · · ·┌────────      · · while commits do not queue
@@ -18,9 +18,9 @@ import (
 //	      0                   half          full log
 //
 // A burst thus gets the whole disk until it has filled about half of the log. The other half takes what arrives while a
-// checkpoint pays for the first, so the committer never has to stop for one.
+// checkpoint covers the first, so the committer never has to stop for one.
 //
-// Absorbing is a bet that the burst will end. If the load lasts, the disk must write the debt on top of it, and at once where
+// Absorbing is a bet that the burst will end. If the load lasts, the disk must write the dirty pages on top of it, and at once where
 // the broker begins to place batches, because such a sync can write the whole segment. A local SSD loses little then, since it
 // writes twice about as fast as it places. A throttled volume places almost twice as fast. At 80 MB/s on one of 125 MB/s, absorbing
 // raises the p99 two- to ninefold, and gains a closed loop nothing. So by default only a local SSD absorbs.
@@ -35,8 +35,9 @@ type BurstLimits struct {
 
 // fill describes how full the commit log is.
 type fill struct {
-	debt, room int64 // bytes
-	absorbed   bool  // The debt stems from a burst.
+	uncovered int64 // bytes above the last checkpoint
+	room      int64 // bytes that the log can still take
+	absorbed  bool  // The uncovered bytes stem from a burst.
 }
 
 // burst is the state of the rule. It is pure.
@@ -51,7 +52,7 @@ type burst struct {
 	// These sums cover the groups that had a queue, and decay over speedTime. Their quotient is the disk's speed.
 	flushed, flushing float64
 
-	// These measure the burst. Unlike the debt, they include placed batches, and a checkpoint does not lower them. A lasting
+	// These measure the burst. Unlike fill, they include placed batches, and a checkpoint does not lower them. A lasting
 	// overload is therefore absorbed only once, and cannot hold back checkpoints and seals for good.
 	bytes, seconds float64
 }
@@ -103,11 +104,11 @@ func (b *burst) demand(idle time.Duration) float64 {
 
 // spent returns how far the burst has exhausted its limits, from 0 to 1.
 func (b *burst) spent(l fill) float64 {
-	capacity := min(l.debt+l.room, b.limits.Bytes)
+	capacity := min(l.uncovered+l.room, b.limits.Bytes)
 	if capacity <= 0 || b.limits.Time <= 0 {
 		return 1
 	}
-	size, duration := max(b.bytes, float64(l.debt))/float64(capacity), b.seconds/b.limits.Time.Seconds()
+	size, duration := max(b.bytes, float64(l.uncovered))/float64(capacity), b.seconds/b.limits.Time.Seconds()
 	return max(ramp(size, absorbedFrom, absorbedTo), ramp(duration, absorbedFrom/absorbedTo, 1))
 }
 
@@ -117,9 +118,9 @@ func (b *burst) share(l fill, idle time.Duration) pace.Share {
 		return pace.Urgent
 	}
 	granted := 1 - b.demand(idle)*(1-b.spent(l))
-	s := pace.Share{Factor: granted * max(float64(l.debt)/float64(l.room), 1)}
+	s := pace.Share{Factor: granted * max(float64(l.uncovered)/float64(l.room), 1)}
 	if l.absorbed {
-		s.Floor = b.speed() / repayDivisor
+		s.Floor = b.speed() / catchUpDivisor
 	}
 	return s
 }
@@ -166,5 +167,5 @@ func (c *Committer) Share() pace.Share {
 // syncs would have to write the whole burst, and yet it would free only the files below that LSN.
 func (c *Committer) Overtaken(at LSN) bool {
 	l, since := c.fill(), int64(c.Durable()-at)
-	return l.absorbed && since > max(l.debt/2, 2*c.o.FileBytes) && l.debt < 2*l.room
+	return l.absorbed && since > max(l.uncovered/2, 2*c.o.FileBytes) && l.uncovered < 2*l.room
 }

@@ -175,7 +175,7 @@ func (c *Committer) Counts() Counts {
 	}
 	if c.logged() {
 		l := c.fill()
-		n.Uncovered, n.Room = l.debt, l.room
+		n.Uncovered, n.Room = l.uncovered, l.room
 	}
 	return n
 }
@@ -342,7 +342,7 @@ func (c *Committer) Recycle(p *Checkpoint) {
 	c.asked.Store(false)
 	c.files.recycle(p.LSN, p.File)
 	c.FitDisk()
-	if c.fill().debt > 2*c.o.FileBytes { // A burst may have ended meanwhile, and then no frame would ask.
+	if c.fill().uncovered > 2*c.o.FileBytes { // A burst may have ended meanwhile, and then no frame would ask.
 		c.o.Target.Full()
 	}
 }

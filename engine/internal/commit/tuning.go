@@ -86,10 +86,10 @@ const (
 	absorbedFrom, absorbedTo = 0.47, 0.55
 	// A burst is forgotten over burstPause without a queue.
 	burstPause = time.Second
-	// The debt is paid at least at the disk's speed, averaged over speedTime, divided by repayDivisor. Five seconds of a burst
+	// Write-back follows a burst at least at the disk's speed, averaged over speedTime, divided by catchUpDivisor. Five seconds of a burst
 	// are then on the disk within the 30 s after which Linux by default writes dirty pages back at full speed.
-	speedTime    = time.Second
-	repayDivisor = 5
+	speedTime      = time.Second
+	catchUpDivisor = 5
 	// The log grows to at most burstFiles of the largest size, maxBurstLog, and the free space divided by growthHeadroom.
 	burstFiles  = 16
 	maxBurstLog = 4 << 30
