@@ -106,9 +106,7 @@ func (s *shareSide) produce(b *testing.B, n int64) {
 	for i := range records {
 		records[i] = &kgo.Record{Value: value}
 	}
-	if err := s.producer.ProduceSync(b.Context(), records...).FirstErr(); err != nil {
-		b.Fatal(err)
-	}
+	check(b, s.producer.ProduceSync(b.Context(), records...).FirstErr())
 }
 
 // round refills the backlog, and returns the rate at which the members accept it.

@@ -95,10 +95,7 @@ func preflight(all []checks.Result) string {
 			failed = append(failed, fmt.Sprintf("%s is %s (%s)", r.Condition, r.Current, r.Required))
 		}
 	}
-	if len(failed) == 0 {
-		return "passed"
-	}
-	return strings.Join(failed, "; ")
+	return cmp.Or(strings.Join(failed, "; "), "passed")
 }
 
 func machine() string {
@@ -184,10 +181,7 @@ func (m mount) disk() string {
 
 // read returns a file's content, or "" on error.
 func read(name string) string {
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return ""
-	}
+	b, _ := os.ReadFile(name)
 	return string(b)
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -244,9 +245,19 @@ func TestPlotsAreWellFormed(t *testing.T) {
 	}
 }
 
-func TestUnreadableResultsAreErrors(t *testing.T) {
-	in := record(t, t.TempDir(), "r.txt", "2026-01-01T00:00:00Z", "BenchmarkA-2 7 twelve MB/s")
-	if _, err := readFiles([]string{in}); err == nil || !strings.Contains(err.Error(), "r.txt:4") {
-		t.Errorf("got %v", err)
+func TestReportOfUnusualFiles(t *testing.T) {
+	const line, interrupted = "BenchmarkA-2 7 10 ns/op", "BenchmarkB-2 \tsignal: interrupt"
+	file := func(date string, lines ...string) string { return record(t, t.TempDir(), "r.txt", date, lines...) }
+	for want, files := range map[string][]string{
+		"r.txt:5: parsing":        {file("1", line, interrupted)},
+		"r.txt is incomplete: go": {file("1", "# incomplete: go", line, interrupted)},
+		"report: no results":      {file("1", "PASS")},
+		"| 30 ns |":               {file("1", line, "BenchmarkA-8 7 30 ns/op")},
+		"r.txt measures memory":   {file("2", line), file("1", "# filesystem: tmpfs", line)},
+	} {
+		dir := t.TempDir()
+		err := run(append([]string{"report", "-o", dir}, files...), io.Discard, io.Discard)
+		report, _ := os.ReadFile(filepath.Join(dir, "benchmarks.md")) // there is none after an error
+		wantAll(t, fmt.Sprint(err, string(report)), want)
 	}
 }

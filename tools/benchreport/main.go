@@ -78,12 +78,9 @@ func run(args []string, out, errs io.Writer) error {
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
-		if f.NArg() == 0 {
-			return errors.New("report: no results; run a suite first, such as make benchmark-storage")
-		}
 		s, err := readFiles(f.Args())
-		if err != nil {
-			return err
+		if len(s) == 0 {
+			return cmp.Or(err, errors.New("report: no results; run a suite first, such as make benchmark-storage"))
 		}
 		return writeReport(s.pooled(), *dir, errs)
 	case "summary", "storage":

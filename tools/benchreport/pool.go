@@ -56,7 +56,7 @@ func (r *result) setupNote() string {
 func (s set) withEarlier(earlier set) set {
 	return slices.Concat(s, slices.DeleteFunc(earlier, func(e result) bool {
 		r, ok := s.find(e.name)
-		return !ok || r.file == e.file || r.code() != e.code() || r.setup() != e.setup()
+		return !ok || r.sameRun(e) || r.code() != e.code() || r.setup() != e.setup()
 	}))
 }
 
@@ -72,9 +72,9 @@ func (r *result) code() string {
 // roundFlag matches the flags of a suite that set the length or the size of a round.
 var roundFlag = regexp.MustCompile(`[-.](round|duration|mib|gib|partitions)[= ]\S+|-benchtime \S+s\b`)
 
-// setup identifies the machine, the disk and the length of a round.
+// setup identifies the machine, GOMAXPROCS, the disk and the length of a round.
 func (r *result) setup() string {
-	facts := roundFlag.FindAllString(r.config["command"], -1)
+	facts := append(roundFlag.FindAllString(r.config["command"], -1), r.cpus)
 	for _, key := range []string{"machine", "processor", "cores", "kernel", "governor", "filesystem", "disk", "volume", "go",
 		"page-cache", "round", "sustained", "burst", "version-kafka"} {
 		facts = append(facts, r.config[key])

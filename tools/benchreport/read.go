@@ -24,6 +24,7 @@ type result struct {
 	name string // without "Benchmark" and the GOMAXPROCS suffix
 	pkg  string // last element of the import path
 	file string
+	cpus string // the GOMAXPROCS suffix
 	// outcome is the verdict of a load test; empty for other benchmarks.
 	outcome string
 	config  map[string]string
@@ -44,7 +45,7 @@ var configKeys = []string{"incomplete", "commit", "changes", "date", "machine", 
 var factComment = regexp.MustCompile(`(?m)^# ([a-z][^\sA-Z]*: )`)
 
 // readFiles parses results files, and reads their facts as configuration lines. A malformed line is an error that names
-// its position.
+// its position, unless the run is incomplete: go test prints a benchmark's name before that can fail or be interrupted.
 func readFiles(names []string) (s set, err error) {
 	for _, name := range names {
 		text, err := os.ReadFile(name)
@@ -55,7 +56,9 @@ func readFiles(names []string) (s set, err error) {
 		for r.Scan() {
 			switch rec := r.Result().(type) {
 			case *benchfmt.SyntaxError:
-				return nil, fmt.Errorf("reading results: %w", rec)
+				if !bytes.Contains(text, []byte("# incomplete: ")) {
+					return nil, fmt.Errorf("reading results: %w", rec)
+				}
 			case *benchfmt.Result:
 				s = append(s, newResult(rec, filepath.Base(name)))
 			}
@@ -78,7 +81,7 @@ func newResult(rec *benchfmt.Result, file string) result {
 		name = strings.Replace(name, "=produce-MB_s", "=burst-MB_s", 1)
 	}
 	r := result{name: name, outcome: rec.GetConfig("outcome"), pkg: path.Base(rec.GetConfig("pkg")), file: file,
-		config: map[string]string{}, values: map[string]float64{}}
+		cpus: gomaxprocs.FindString(rec.Name.String()), config: map[string]string{}, values: map[string]float64{}}
 	for _, k := range configKeys {
 		if v := rec.GetConfig(k); v != "" {
 			r.config[k] = v
@@ -139,22 +142,16 @@ func quantity(s string) (value float64, length int) {
 
 // find returns the result with the given name.
 func (s set) find(name string) (result, bool) {
-	for _, r := range s {
-		if r.name == name {
-			return r, true
-		}
+	i := slices.IndexFunc(s, func(r result) bool { return r.name == name })
+	if i < 0 {
+		return result{}, false
 	}
-	return result{}, false
+	return s[i], true
 }
 
 // under returns the results named prefix or prefix/…, in order.
-func (s set) under(prefix string) (out set) {
-	for _, r := range s {
-		if r.name == prefix || strings.HasPrefix(r.name, prefix+"/") {
-			out = append(out, r)
-		}
-	}
-	return out
+func (s set) under(prefix string) set {
+	return slices.DeleteFunc(slices.Clone(s), func(r result) bool { return !strings.HasPrefix(r.name+"/", prefix+"/") })
 }
 
 // families returns the distinct first name components, in order of appearance.
@@ -168,11 +165,16 @@ func (s set) families() (out []string) {
 	return out
 }
 
-// runs returns the first line of each file that the results come from, which has the facts of that run.
+// sameRun reports whether two lines come from one run. Files in different directories may have the same name.
+func (r *result) sameRun(o result) bool {
+	return r.file == o.file && r.config["date"] == o.config["date"]
+}
+
+// runs returns the first line of each run that the results come from, which has the facts of that run.
 func (s set) runs() (out set) {
 	for _, r := range s {
 		for _, line := range r.lines {
-			if !slices.ContainsFunc(out, func(first result) bool { return first.file == line.file }) {
+			if !slices.ContainsFunc(out, line.sameRun) {
 				out = append(out, line)
 			}
 		}
@@ -211,10 +213,8 @@ func (r *result) title() string {
 
 // tail returns the name without its family.
 func (r *result) tail() string {
-	if _, after, ok := strings.Cut(r.name, "/"); ok {
-		return after
-	}
-	return r.name
+	_, after, _ := strings.Cut(r.name, "/")
+	return cmp.Or(after, r.name)
 }
 
 // units returns the units of the results, leading ones first.

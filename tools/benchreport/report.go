@@ -221,6 +221,9 @@ func allFigures(s set) table {
 
 func (v *view) markdown(b *strings.Builder) {
 	fmt.Fprintf(b, "# Benchmarks\n\nMeasured on %s. %s\n", v.Machines, v.Tally)
+	for _, warning := range v.Warnings {
+		fmt.Fprintf(b, "\n**Warning:** %s\n", warning)
+	}
 	v.Targets.markdown(b)
 	v.Stalls.markdown(b)
 	for _, a := range v.Answers {
