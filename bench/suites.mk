@@ -16,9 +16,9 @@ CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$'
 benchmark: ## the storage, protocol, client and targets suites and a report, under 20 minutes; needs only Go; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, targets, and a report'
 	$(MAKE) benchmark-storage
-	$(MAKE) benchmark-protocol
+	sleep 20; $(MAKE) benchmark-protocol # The pause keeps a suite's load out of the next preflight check.
 	$(MAKE) benchmark-client
-	$(MAKE) benchmark-targets
+	sleep 20; $(MAKE) benchmark-targets
 	$(MAKE) benchmark-report
 
 .PHONY: benchmark-storage
