@@ -67,7 +67,7 @@ var durationCases = []struct {
 	{"backups", "remote.backup.retention.ms", longestBackupRetention},
 	{"intervals", `log.retention.check.interval.ms offsets.retention.check.interval.ms remote.upload.interval.ms
 		remote.backup.interval.ms transaction.abort.timed.out.transaction.cleanup.interval.ms
-		transaction.remove.expired.transaction.cleanup.interval.ms`, longestIntervals},
+		transaction.remove.expired.transaction.cleanup.interval.ms commit.log.burst.ms`, longestIntervals},
 	{"expiry", "offsets.retention.minutes producer.id.expiration.ms transaction.max.timeout.ms transactional.id.expiration.ms",
 		longestExpiry},
 	{"groups", `group.initial.rebalance.delay.ms group.min.session.timeout.ms group.max.session.timeout.ms
