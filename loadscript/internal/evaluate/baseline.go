@@ -45,6 +45,9 @@ func p99sOf(row report.Second) p99s {
 	return p99s{row.Produce.P99Ns, row.E2E.P99Ns, row.Process.P99Ns, row.Reply.P99Ns}
 }
 
+// replyLatency returns the limit of reply.latency in nanoseconds, or 0 without replies.
+func (b baseline) replyLatency() int64 { return b.p99[3] }
+
 // laggingConsumers returns the keys in report.Second.Lags of the consumers that the script makes fall behind.
 func laggingConsumers(s *plan.Scenario) (names []string) {
 	for _, c := range s.Consume {

@@ -57,7 +57,8 @@ func (r *faultTracker) observe(row report.Second) {
 	if r.active == nil {
 		r.active = map[string]bool{}
 	}
-	if begin >= r.event.EndNs { // An earlier row may show the application's last work before it stopped.
+	// An earlier row may show the application's last work before it stopped, or a reply that was in flight then.
+	if begin >= r.event.EndNs+r.baseline.replyLatency() {
 		for _, part := range r.baseline.active(row) {
 			r.active[part] = true
 		}

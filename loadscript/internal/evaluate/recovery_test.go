@@ -293,3 +293,27 @@ func TestStalledPartitionHasNotRecovered(t *testing.T) {
 		t.Errorf("%+v, want 12 s", got)
 	}
 }
+
+func TestAReplyInFlightDoesNotShowThatTheApplicationIsBack(t *testing.T) {
+	row := func(second, replies int) report.Second {
+		r := report.Second{TNs: int64(second) * 1e9, WidthNs: 1e9, Offered: 20, Acked: 20}
+		if replies > 0 {
+			r.Reply = report.Quantiles{N: 1, P99Ns: 10e6}
+		}
+		return r
+	}
+	r := faultTracker{
+		event:    report.Event{TNs: 3e9, EndNs: 3e9},
+		baseline: newBaseline([]report.Second{row(1, 1), row(2, 1), row(3, 1)}, nil),
+	}
+	for i, replies := range []int{1, 0, 0, 0} {
+		r.observe(row(4+i, replies))
+	}
+	if r.recovered {
+		t.Error("an application that has been silent for three seconds counts as recovered")
+	}
+	r.observe(row(8, 1))
+	if !r.recovered {
+		t.Error("an application that replies again does not count as recovered")
+	}
+}
