@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -20,6 +21,12 @@ func startFragileSource(t *testing.T, topics ...string) (c *harness.Cluster, a, 
 	a.create(map[string]string{"min.insync.replicas": "2"}, topics...)
 	for _, topic := range topics {
 		harness.Reassign(t, a.adm, topic, 1, 3)
+		// If broker 3 led, it could stop before its successor knew that the record is committed.
+		testenv.Eventually(t, "broker 1 leads", func() bool {
+			_, _ = a.adm.ElectLeaders(a.ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {0: {}}}) // The next attempt repeats it.
+			m, err := a.adm.Metadata(a.ctx, topic)
+			return err == nil && m.Topics[topic].Partitions[0].Leader == 1
+		})
 		a.write(topic, "committed")
 	}
 	return c, a, b
