@@ -192,4 +192,5 @@ func TestAFullDiskInABurstLosesNothingAndCanBeFreed(t *testing.T) {
 func (x *burstLoad) setCapacity(bytes int64) {
 	synctest.Wait()
 	x.mem.Capacity = bytes
+	_, _ = x.mem.Free("/d") // This takes the lock that orders the write before the engine's reads.
 }
