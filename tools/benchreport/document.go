@@ -156,7 +156,8 @@ func (d *doc) table(headings []string, rows []tableRow) {
 // source links to the files of results of one commit. The first link shows that commit, and the others are numbered.
 func source(results ...result) string {
 	text, dirty := strings.CutSuffix(results[0].config["commit"], "-dirty")
-	if text = text[:min(len(text), 8)]; dirty {
+	text = text[:min(len(text), 8)]
+	if dirty {
 		text += "-dirty"
 	}
 	var links []string

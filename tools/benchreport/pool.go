@@ -102,6 +102,8 @@ func (s set) merged() result {
 			}
 		}
 	}
+
+	// The figures of a stall belong together, so all of them come from the round with the worst request.
 	worst := slices.MaxFunc(s, func(a, b result) int { return cmp.Compare(a.values["worst-us"], b.values["worst-us"]) })
 	for unit := range all {
 		switch base, end, _ := strings.Cut(unit, ":"); {

@@ -69,12 +69,14 @@ func storageScreen(s set, width int) (screen string, rest set) {
 			tables[row.table].Add(cells...)
 		}
 	}
+
 	for i, t := range tables {
 		if len(t.Rows) > 0 {
 			t.Header, t.Right = screenHeaders[i], []int{1, 2, 4, 5}[:len(screenHeaders[i])/3*2]
 			screen += "\n" + t.Render(width)
 		}
 	}
+
 	if r := (comparison{name: "Random/*/*/*/*", ratio: "x-bare-reads"}).find(s); part(r.name, "io") == "sync" {
 		screen += "  io_uring was not measured.\n"
 	}

@@ -1,7 +1,6 @@
 package commit
 
 import (
-	"math"
 	"time"
 
 	"github.com/streambus/streambus/engine/internal/diskmodel"
@@ -67,26 +66,24 @@ func (b *burst) observe(g diskmodel.Group) {
 			since = b.at
 		}
 		took := g.Ended.Sub(g.Began)
-		keep := decay(took, speedTime)
+		keep := diskmodel.Decay(took, speedTime)
 		b.flushed, b.flushing = keep*b.flushed+float64(g.Bytes), keep*b.flushing+took.Seconds()
 	}
 	calm, busy := since.Sub(b.at), g.Ended.Sub(since)
 	b.at, b.left = g.Ended, g.Queued > 0
 
 	// The burst is forgotten only while the background does not yield at all, and grows otherwise.
-	b.queueing *= decay(calm, queueingTime)
+	b.queueing *= diskmodel.Decay(calm, queueingTime)
 	if b.queueing < queueingFrom {
-		keep := decay(calm, burstPause)
+		keep := diskmodel.Decay(calm, burstPause)
 		b.bytes, b.seconds, calm = keep*b.bytes, keep*b.seconds, 0
 	}
-	b.queueing = 1 - (1-b.queueing)*decay(busy, queueingTime)
+	b.queueing = 1 - (1-b.queueing)*diskmodel.Decay(busy, queueingTime)
 	if b.queueing >= queueingFrom {
 		b.bytes += float64(g.Bytes)
 		b.seconds += (calm + busy).Seconds()
 	}
 }
-
-func decay(elapsed, over time.Duration) float64 { return math.Exp(-elapsed.Seconds() / over.Seconds()) }
 
 // ramp rises from 0 at x = from to 1 at x = to.
 func ramp(x, from, to float64) float64 { return min(max((x-from)/(to-from), 0), 1) }
@@ -99,7 +96,7 @@ func (b *burst) demand(idle time.Duration) float64 {
 	if b.limits.Time <= 0 || !b.local && !b.limits.AnyDisk {
 		return 0
 	}
-	return ramp(b.queueing*decay(idle, queueingTime), queueingFrom, queueingTo)
+	return ramp(b.queueing*diskmodel.Decay(idle, queueingTime), queueingFrom, queueingTo)
 }
 
 // spent returns how far the burst has exhausted its limits, from 0 to 1.

@@ -80,12 +80,13 @@ type demand struct{ load, small float64 }
 func (d demand) throughput() float64 { return d.load + d.small }
 
 func (d *demand) follow(sample demand, took, over time.Duration) {
-	weight := 1 - decay(took, over)
+	weight := 1 - Decay(took, over)
 	d.load += weight * (sample.load - d.load)
 	d.small += weight * (sample.small - d.small)
 }
 
-func decay(took, over time.Duration) float64 { return math.Exp(-took.Seconds() / over.Seconds()) }
+// Decay returns how much of a moving average with the time constant over remains after took.
+func Decay(took, over time.Duration) float64 { return math.Exp(-took.Seconds() / over.Seconds()) }
 
 // New returns a model in which portions of writeOnce bytes are always placed. If that is negative, none ever is.
 func New(writeOnce int64) *Model {

@@ -94,7 +94,7 @@ func (p *plan) update(l Limits, ceiling float64, d demand, writeOnce int64, took
 		return
 	}
 	p.tracking, p.interval, p.cycle = writeOnce >= 0, 0, 0
-	total, keep := 0.0, decay(took, shareTime)
+	total, keep := 0.0, Decay(took, shareTime)
 	for id, x := range p.logs {
 		x.bytes *= keep
 		x.batches *= keep
