@@ -4,14 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // All callers that wait while a checkpoint is being written share the next one, so concurrent truncations share theirs.
@@ -95,4 +99,150 @@ func TestCheckpointRepeatsTheWorkOfAFailedOne(t *testing.T) {
 		}
 		must(t, errors.Join(e.Close(), after.Close()))
 	})
+}
+
+// countedFS counts the bytes that are written to new files.
+type countedFS struct {
+	disk.FS
+	written *atomic.Int64
+}
+
+type countedFile struct {
+	disk.File
+	written *atomic.Int64
+}
+
+func (d countedFS) Create(name string) (disk.File, error) {
+	f, err := d.FS.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	return countedFile{f, d.written}, nil
+}
+
+func (f countedFile) WriteVec(bufs [][]byte, off int64) error {
+	for _, b := range bufs {
+		f.written.Add(int64(len(b)))
+	}
+	return f.File.WriteVec(bufs, off)
+}
+
+// besideIdle is an engine with a compacted log and idle ones, all in the checkpoint.
+type besideIdle struct {
+	*Engine
+	mem     *disk.Mem
+	log     *Log
+	written atomic.Int64
+	values  map[string]string
+	w       *watcher
+}
+
+var amendedOptions = LogOptions{SegmentBytes: 300, Compact: true, MinDirtyRatio: 0.01}
+
+func openBesideIdle(tb testing.TB, idle int) *besideIdle {
+	x := &besideIdle{mem: disk.NewMem(), values: map[string]string{}, w: newWatcher()}
+	o := crashOptions(countedFS{x.mem, &x.written})
+	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval, o.CommitFileBytes = 1<<14, 1<<40, time.Hour, 4<<20
+	lo := amendedOptions
+	lo.Observer = x.w
+	open := func() {
+		var err error
+		if x.Engine, err = Open(tb.Context(), o); err == nil {
+			x.log, err = x.OpenLog("t-0", lo)
+		}
+		for n := 0; n < idle && err == nil; n++ {
+			_, err = x.OpenLog(fmt.Sprint("idle-", n), LogOptions{})
+		}
+		if err != nil {
+			tb.Fatal(err)
+		}
+	}
+	open()
+	if err := x.Close(); err != nil { // new logs request a checkpoint in the background
+		tb.Fatal(err)
+	}
+	open()
+	tb.Cleanup(func() { _ = x.Close() })
+	return x
+}
+
+// compact appends a few segments and compacts them. It returns the bytes that the compaction has written.
+func (x *besideIdle) compact(tb testing.TB) int64 {
+	c, _ := x.log.locks.lockMaintenance()
+	defer c.unlock()
+	for i := range 12 {
+		key, value := fmt.Sprint(i%2), fmt.Sprint(x.log.EndOffset())
+		x.values[key] = value
+		at, err := x.log.Append(keyed(key, value, young), 1, nil)
+		if err = errors.Join(err, x.w.Wait(at.Base+1), x.log.writeOut()); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	c.seal()
+	before, rounds := x.written.Load(), x.count.compactions.Load()
+	if err := c.compact(&compaction{mapBytes: x.o.CleanerBytes}); err != nil || x.count.compactions.Load() == rounds {
+		tb.Fatalf("nothing was compacted: %v", err)
+	}
+	return x.written.Load() - before
+}
+
+func TestCompactionCostIgnoresIdleLogs(t *testing.T) {
+	testenv.SkipSlowRace(t)
+	if small, large := openBesideIdle(t, 20).compact(t), openBesideIdle(t, 200).compact(t); large > 2*small {
+		t.Errorf("a compaction wrote %d bytes beside 20 idle logs, and %d beside 200", small, large)
+	}
+}
+
+func TestAmendedCheckpoint(t *testing.T) {
+	const checkpoint, amendment = "/d/checkpoint", "/d/checkpoint" + commit.AmendmentSuffix
+	x := openBesideIdle(t, 2)
+	x.compact(t)
+	x.compact(t)
+	read := func(d disk.FS, name string) []byte {
+		b, err := disk.ReadFile(d, name, 1<<20)
+		must(t, err)
+		return b
+	}
+	recovers := func(d *disk.Mem) {
+		t.Helper()
+		if found := corruptions(t, d); len(found) > 0 {
+			t.Errorf("%+v", found)
+		}
+		if got, _ := latest(t, mustLog(t, mustOpen(t, crashOptions(d)), "t-0", amendedOptions)); !maps.Equal(got, x.values) {
+			t.Errorf("recovered %v, want %v", got, x.values)
+		}
+	}
+	recovers(crashed(x.mem, 1))
+	if _, err := commit.ParseCheckpoint(read(x.mem, checkpoint)); !errors.Is(err, commit.ErrCorrupt) {
+		t.Errorf("a release without amendments would use the checkpoint: %v", err)
+	}
+	outdated := read(x.mem, amendment)
+	for name, content := range map[string][]byte{"missing": nil, "short": outdated[:len(outdated)-1], "foreign": new(commit.Checkpoint).Append(nil)} {
+		d := crashed(x.mem, 1)
+		if must(t, d.Remove(amendment)); content != nil {
+			must(t, disk.ReplaceFile(d, amendment, content))
+		}
+		if intact, err := CheckpointIntact(d, "/d"); intact || len(corruptions(t, d)) == 0 {
+			t.Errorf("a %s amendment is not noticed: %v", name, err)
+		}
+	}
+
+	x.compact(t)
+	must(t, x.checkpoints.await())
+	d := crashed(x.mem, 1)
+	must(t, disk.ReplaceFile(d, amendment, outdated)) // as if its removal were lost
+	recovers(d)
+}
+
+// BenchmarkScale_Compaction compacts a few records beside idle logs.
+func BenchmarkScale_Compaction(b *testing.B) {
+	for _, n := range []int{30, 300} {
+		b.Run(fmt.Sprint("idle=", n), func(b *testing.B) {
+			x, written := openBesideIdle(b, n), int64(0)
+			for b.Loop() {
+				written += x.compact(b)
+			}
+			b.ReportMetric(float64(written)/float64(b.N), "written-B/op")
+		})
+	}
 }

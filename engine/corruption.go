@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -135,4 +136,203 @@ func (p *logSegment) servable(from, end batch.Offset, limit int64) (batch.Offset
 		}
 	}
 	return end, limit, nil
+}
+
+// Replicas hold the same batches, so a corrupt range is repaired in place from their copies. A source is not trusted:
+// only bytes that match this log's own checksums are written. Nothing is deleted, and a failed repair changes nothing.
+// It fails if compaction has left the range different on the sources.
+
+// Source returns consecutive whole batches from another copy of a log, starting with the first one that ends above
+// from, and none that ends above end. It returns as many as is convenient, or nothing if it lacks the first.
+type Source func(from, end batch.Offset) []byte
+
+// Repair implements replicalog.Log.
+func (r replicaControl) Repair(sources ...Source) (written int64, err error) {
+	l := r.l
+	own := func(from, end batch.Offset) []byte { return r.Salvage(from, end, salvageBytes) }
+	op := repairOp{l: l, sources: append([]Source{own}, sources...)}
+	all := l.segments.acquireAll()
+	defer release(all)
+	for _, p := range all {
+		l.mu.Lock()
+		corrupt := p.outstanding()
+		l.mu.Unlock()
+		for _, d := range corrupt {
+			if failed := op.repair(p, d); failed != nil && l.segments.has(p) && !p.noteFailure(d, failed) {
+				err = errors.Join(err, fmt.Errorf("offsets [%d, %d): %w", d.First, d.Next, failed))
+			}
+		}
+	}
+	return op.written, err
+}
+
+// salvageBytes is how much of its own log a repair reads at once.
+const salvageBytes = 1 << 20
+
+// repairOp is a Repair in progress.
+type repairOp struct {
+	l       *Log
+	sources []Source // the log's own intact batches come first
+	written int64
+}
+
+// repair patches a quarantined range until it verifies, and then releases it.
+func (op *repairOp) repair(p *logSegment, d Corruption) error {
+	if d.recurred { // as when the file is too long: it would verify, and the next attempt to seal it would fail again
+		return d.Err
+	}
+	for pos, patched := d.lo, int64(-1); ; {
+		sums := p.sums()
+		err := sums.Check(pos, d.hi)
+		if err == nil {
+			p.releaseQuarantine(d)
+			return nil
+		}
+		found, ok := errors.AsType[*segment.Corruption](err)
+		if !ok {
+			return err
+		}
+		if found.Lo <= patched {
+			return fmt.Errorf("the disk does not return the repaired bytes: %w", asCorrupt(err))
+		}
+		patch, err := sums.Patch(found)
+		if err != nil {
+			return fmt.Errorf("%w, because the segment's checksums are lost too: %w", ErrNoIntactCopy, err)
+		}
+		batches := op.assemble(patch)
+		if batches == nil {
+			return ErrNoIntactCopy
+		}
+		if err := op.apply(p, patch, batches); err != nil {
+			return err
+		}
+		pos, patched = max(pos, found.Lo), found.Lo
+	}
+}
+
+// assemble returns batches that the patch accepts, or nil. It takes each run of batches from the first source that has
+// it, so sources that are corrupt in different batches complete each other. A batch's CRC omits its offset and epoch,
+// so a source may supply a wrong batch; then another source is asked first.
+func (op *repairOp) assemble(patch *segment.Patch) []byte {
+	type query struct {
+		source int
+		from   batch.Offset
+	}
+	answers := map[query]run{}
+	for first := range op.sources {
+		var batches []byte
+		for at, progress := patch.First, true; progress && int64(len(batches)) < patch.Size; {
+			progress = false
+			for i := 0; i < len(op.sources) && !progress; i++ {
+				q := query{(first + i) % len(op.sources), at}
+				r, asked := answers[q]
+				if !asked {
+					r = validRun(op.sources[q.source](at, patch.Next), at)
+					answers[q] = r
+				}
+				if progress = r.next > at; progress {
+					batches, at = append(batches, r.batches...), r.next
+				}
+			}
+		}
+		if patch.Accepts(batches) {
+			return batches
+		}
+	}
+	return nil
+}
+
+// run is consecutive batches, and the offset after them.
+type run struct {
+	batches []byte
+	next    batch.Offset
+}
+
+// validRun returns the batches at the start of b that match their CRCs, and whose offsets increase from an offset on.
+func validRun(b []byte, from batch.Offset) run {
+	r := run{b[:0], from}
+	for len(r.batches) < len(b) {
+		one, err := batch.First(b[len(r.batches):])
+		if err != nil || one.Check() != nil || one.BaseOffset() < r.next || one.NextOffset() <= r.next {
+			break
+		}
+		r = run{b[:len(r.batches)+len(one)], one.NextOffset()}
+	}
+	return r
+}
+
+// apply writes a patch under the exclusive lock: an append may share its last page, and may bypass the page cache.
+func (op *repairOp) apply(p *logSegment, patch *segment.Patch, batches []byte) error {
+	l := op.l
+	a, err := l.locks.lockExclusive()
+	defer a.unlock()
+	if err == nil {
+		err = l.writeOut()
+	}
+	if err != nil {
+		return err
+	}
+	if !l.segments.has(p) {
+		return fmt.Errorf("%w: %s no longer has the segment", ErrClosed, l.name)
+	}
+	l.mu.Lock()
+	size, allocated := p.seg.Size(), p.seg.Allocated()
+	l.mu.Unlock()
+	if err := patch.Apply(batches, size, allocated); err != nil {
+		return l.e.vol.Classify(err)
+	}
+	op.written += patch.Hi - patch.Lo
+	return nil
+}
+
+// noteFailure records the error of a range's repair, and reports whether the range is abandoned now.
+func (p *logSegment) noteFailure(d Corruption, err error) (abandoned bool) {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	i := slices.IndexFunc(p.corrupt, d.sameRange)
+	if i < 0 || !errors.Is(err, ErrNoIntactCopy) {
+		return false
+	}
+	p.corrupt[i].failed = true
+	return p.log.abandoned(p.corrupt[i])
+}
+
+// releaseQuarantine serves a range again.
+func (p *logSegment) releaseQuarantine(d Corruption) {
+	l := p.log
+	l.mu.Lock()
+	had := len(p.outstanding()) // a recount may have subtracted an abandoned range already
+	p.corrupt = slices.DeleteFunc(p.corrupt, d.sameRange)
+	released := len(p.outstanding()) < had && slices.Contains(l.segments.list, p)
+	l.tasks.requestLocked(taskMaintain) // it may have to be sealed or compacted
+	l.mu.Unlock()
+	if released {
+		l.e.count.corrupt.Add(-1)
+		l.e.count.repaired.Add(1)
+		l.e.o.Logger.Info("repaired corrupt records", "log", l.name, "from", int64(d.First), "below", int64(d.Next))
+	}
+}
+
+// Salvage implements replicalog.Log.
+func (r replicaControl) Salvage(from, end batch.Offset, maxBytes int) []byte {
+	l := r.l
+	span, err := l.Read(from, end, maxBytes)
+	if err == nil {
+		defer span.Release()
+		b, _ := span.AppendTo(nil) // empty after an error
+		return b
+	}
+	l.mu.Lock()
+	list := l.segments.list
+	i := sort.Search(len(list), func(i int) bool { return list[i].seg.Base > from }) - 1
+	if i < 0 { // the first segment counts even below the log start, because a block may straddle that
+		l.mu.Unlock()
+		return nil
+	}
+	seg := list[i].seg
+	seg.Acquire()
+	floor, size := seg.FloorOffset(from), seg.Size()
+	l.mu.Unlock()
+	defer func() { _ = seg.Release() }() // read-only
+	return seg.Salvage(from, end, floor, size, maxBytes)
 }

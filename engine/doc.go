@@ -29,13 +29,13 @@
 //
 // The checkpoint goroutine awaits pending batches, syncs the segments written since the last checkpoint, writes the
 // checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
-// scrub, and write dirty pages back (writeback.go). One pacer (internal/pace) spreads their I/O over time.
+// scrub, and write dirty pages back (checkpoint_writeback.go). One pacer (internal/pace) spreads their I/O over time.
 //
-// A log's batches in a group are its portion. A large portion is placed (place.go): written once, straight to its
+// A log's batches in a group are its portion. A large portion is placed (write_place.go): written once, straight to its
 // segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
 // Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
-// (writebehind.go). Operations that need it in the file (a large read, Trim, Truncate) write it first (writeout.go).
+// (write_behind.go). Operations that need it in the file (a large read, Trim, Truncate) write it first (write_behind.go).
 // Logs without pending batches cost nothing.
 //
 // That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second
@@ -44,7 +44,7 @@
 //
 // The newest batches are cached in memory (internal/tail): small ones so that tail reads need no system call, and those
 // that bypassed the page cache so that they need no disk read. What no cache has is read into the engine's own memory,
-// many ranges at once (readcold.go, internal/cold). Group commits, cold reads and checkpoints use io_uring if it is
+// many ranges at once (read_cold.go, internal/cold). Group commits, cold reads and checkpoints use io_uring if it is
 // available (Options.IO), but nothing requires it.
 //
 // FORMAT.md describes the files in a data directory.
@@ -54,20 +54,20 @@
 // internal/enginectl/replicalog is the view of a log that replication uses:
 //
 //	Fence             rejects appends from older leader epochs
-//	Read              lets a follower read, from memory, batches that the leader is still flushing (sendable.go)
+//	Read              lets a follower read, from memory, batches that the leader is still flushing (replica.go)
 //	Receive           appends the leader's batches unchanged; compaction on the leader may have left offset gaps
 //	Log.Truncate      removes the batches that the new leader does not have
 //	Restart           empties the log and starts it at an offset, such as a leader's start above its end.
 //	                  RestartWith also adopts the leader's ProducerSnapshot
 //	SetHighWatermark  bounds retention, compaction and snapshots. The high watermark is checkpointed, and
-//	                  HighWatermark is a lower bound after a restart (watermarks.go)
-//	                  Suspect says that recovery may have discarded acknowledged records (suspect.go)
+//	                  HighWatermark is a lower bound after a restart (replica_watermark.go)
+//	                  Suspect says that recovery may have discarded acknowledged records (replica_watermark.go)
 //	SetLeader         enables retention, which only a leader applies; a follower copies the leader's start (Trim)
-//	SetUploaded       bounds retention and compaction of a tiered log (tiered.go)
-//	Repair, Salvage   restore corrupt ranges in place from other copies, and supply those (patch.go)
-//	View              yields a digest of the effective contents, for comparison with other replicas (digest.go)
+//	SetUploaded       bounds retention and compaction of a tiered log (retention.go)
+//	Repair, Salvage   restore corrupt ranges in place from other copies, and supply those (corruption.go)
+//	View              yields a digest of the effective contents, for comparison with other replicas (replica_digest.go)
 //	BeginInitialSync  starts the initial sync of an empty replica, which could miss tombstones permanently if
-//	                  its leader changed (initialsync.go)
+//	                  its leader changed (replica_erased.go)
 //
 // # Invariants
 //
@@ -92,7 +92,7 @@
 //	    corrupt as a whole (internal/recovery): it keeps its end offset and never appears empty.
 //	E8  Whenever the power fails, data that Trim, Truncate or compaction removed stays removed, and the rest is intact.
 //	E9  Log.Stable and Log.Aborted together show a read_committed consumer exactly the committed records
-//	    (transactions.go), even after a start from the segments alone.
+//	    (log_producers.go), even after a start from the segments alone.
 //	E10 The bytes of a Span of committed records never change, even after its Release, because a socket refers to the
 //	    pages that sendfile has queued. Deletion leaves them intact, and a truncation works on a copy of the file.
 //	    Bytes in memory are valid until Release, and afterwards only if Span.Loan has approved them.
@@ -102,7 +102,7 @@
 // A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's; a log's
 // staging mutex and that log's or the cache's; or a log's and one leaf (that of the commit queue, the write-behind
 // queue, a work queue or the volume). Under the race detector a third one panics (internal/lock). Longer work on a log
-// takes an operation lock (internal/core, locks.go), and waits only for things to its right:
+// takes an operation lock (internal/core, log_locks.go), and waits only for things to its right:
 //
 //	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-back lock ─▶ disk
 //

@@ -10,11 +10,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -974,4 +976,238 @@ func TestMaxTimestampBesideAppends(t *testing.T) {
 	}
 	over.Store(true)
 	wg.Wait()
+}
+
+// If the commit log is full and there is no space for a checkpoint, the engine cannot flush. Close must not wait
+// indefinitely, regardless of other waiters, and must lose no acknowledged data.
+func TestCloseTimesOutOnAFullDisk(t *testing.T) {
+	for name, work := range map[string]func(e *Engine, l *Log, w *watcher) error{
+		"an append": func(_ *Engine, l *Log, w *watcher) error {
+			at, err := l.Append(makeBatch("late", 1, 0), 1, nil)
+			if err != nil {
+				return err
+			}
+			return w.Wait(at.Last + 1)
+		},
+		"a trim": func(_ *Engine, l *Log, _ *watcher) error { return l.Trim(1) },
+		"a cut":  func(_ *Engine, l *Log, _ *watcher) error { return l.Truncate(1) },
+		"a drop": func(e *Engine, _ *Log, _ *watcher) error { return e.Drop("t-1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := disk.NewMem()
+				var shortage atomic.Bool
+				o := smallOptions(scarceCheckpoints(mem, &shortage), "/d")
+				o.retryBackoff, o.closeTimeout = time.Millisecond, 20*time.Millisecond
+				e := mustOpen(t, o)
+				w := newWatcher()
+				l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+				mustLog(t, e, "t-1", LogOptions{})
+				shortage.Store(true)
+				acked, ended := make(chan int, 1000), make(chan error, 2)
+				go func() {
+					for {
+						at, err := l.Append(makeBatch(strings.Repeat("x", 30<<10), 1, 0), 1, nil)
+						if err == nil {
+							err = w.Wait(at.Last + 1)
+						}
+						if err != nil {
+							ended <- err
+							return
+						}
+						acked <- 1
+					}
+				}()
+				const fit = 3 * 7 // batches in the files of the commit log
+				for range fit {
+					<-acked
+				}
+				synctest.Wait() // the next one waits for space, and so does every later call
+				go func() { ended <- work(e, l, w) }()
+				synctest.Wait()
+				if err := e.Close(); err != nil {
+					t.Errorf("Close: %v", err)
+				}
+				for range 2 {
+					if err := <-ended; !errors.Is(err, ErrClosed) {
+						t.Errorf("the waiting call returned %v", err)
+					}
+				}
+				if len(acked) > 0 {
+					t.Fatalf("the commit log has taken %d more batches: it was not full yet", len(acked))
+				}
+				after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0), "/d"))
+				if got := values(t, mustLog(t, after, "t-0", LogOptions{}), 0, 1<<30); len(got) != fit {
+					t.Errorf("%d records are there, %d were acknowledged", len(got), fit)
+				}
+			})
+		})
+	}
+}
+
+// Starts, creations and drops delete none of the files that people keep in the data directory, however they are named.
+func TestForeignFilesSurvive(t *testing.T) {
+	dir := t.TempDir()
+	put := func(names ...string) []string {
+		for _, name := range names {
+			name = filepath.Join(dir, name)
+			if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(name, []byte("foreign"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return names
+	}
+	run := func(f func(*Engine)) {
+		e := mustOpen(t, smallOptions(disk.OS{}, dir))
+		f(e)
+		if err := e.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	open := func(e *Engine) { mustLog(t, e, "t-0", LogOptions{}) }
+	foreign := put("certs.new/server.key", "invoices.deleted/2025.csv", "2025.deleted/q1/a.csv", "0.new/notes", "0.1.new",
+		"0.deleted/notes", "7.new/"+segment.Name(0), "8.deleted/"+segment.Name(0), "8.deleted/leader-epoch-checkpoint")
+	run(open)
+	foreign = append(foreign, put("commit/keys.spare", "commit/notes")...)
+	for _, name := range put("t-0/notes", "t-0/app.log.deleted", "t-0/app.log.cleaned", "t-0/my.index.tmp", "t-0/old/recap",
+		"t-0/dump.log", "t-0/app.log.swap", "t-0/._"+segment.Name(0)) {
+		foreign = append(foreign, strings.Replace(name, "t-0", "0.1.deleted", 1))
+	}
+	run(func(e *Engine) {
+		open(e)
+		if err := e.Drop("t-0"); err != nil {
+			t.Fatal(err)
+		}
+		hang.Until(func() bool { // the log's own files are deleted
+			left, _ := os.ReadDir(filepath.Join(dir, "0.1.deleted"))
+			return len(left) <= 8
+		})
+	})
+	run(open)
+	for _, name := range foreign {
+		if b, err := os.ReadFile(filepath.Join(dir, name)); string(b) != "foreign" {
+			t.Errorf("%s holds %q: %v", name, b, err)
+		}
+	}
+}
+
+// Every topic name gives a log that can be created, found again, and set aside.
+func TestPartitionsNamedLikeEngineFiles(t *testing.T) {
+	var names []string
+	for _, topic := range []string{"checkpoint", "checkpoints", "checkpoint.hwm", "checkpoint.tmp", "commit", "set-aside",
+		".lock", ".scrub", "7.new", "7.deleted", "...", "-", strings.Repeat("x", 249)} {
+		names = append(names, topic+"-99999")
+	}
+	slices.Sort(names)
+	o := smallOptions(disk.OS{}, t.TempDir())
+	e := mustOpen(t, o)
+	for _, name := range names {
+		mustLog(t, e, name, LogOptions{})
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if e = mustOpen(t, o); !slices.Equal(e.Names(), names) {
+		t.Fatalf("the logs are %q, want %q", e.Names(), names)
+	}
+	for _, name := range names {
+		if _, err := e.SetAside(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// mounted is a file system with one mount point.
+type mounted struct {
+	disk.FS
+	at string
+}
+
+func (m mounted) IsMountPoint(dir string) bool { return dir == m.at }
+
+func TestFirstStartBelowForeignDirectories(t *testing.T) {
+	for _, c := range []struct {
+		dir    string
+		err    syscall.Errno
+		starts bool
+	}{
+		{"/mnt/disk/srv", syscall.EACCES, true},
+		{"/mnt/disk", syscall.EINVAL, true},
+		{"/mnt/disk", syscall.EROFS, true},
+		{"/mnt", syscall.EIO, true},
+		{"/mnt/disk", syscall.EIO, false},
+	} {
+		fsys := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+			if op == "syncdir" && name == c.dir {
+				return &fs.PathError{Op: "sync", Path: name, Err: c.err}
+			}
+			return nil
+		})
+		e, err := Open(t.Context(), smallOptions(mounted{fsys, "/mnt/disk"}, "/mnt/disk/srv/data"))
+		if err == nil {
+			err = e.Close()
+		}
+		if (err == nil) != c.starts {
+			t.Errorf("with %q from %s, the start returns %v", c.err, c.dir, err)
+		}
+	}
+}
+
+func TestForeignFilesAreNoCorruption(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	numbered(t, e, "t-0", 10, LogOptions{})
+	must(t, e.Close())
+	for _, name := range []string{"broker.log", "t-0/dump.log", "t-0/app.log.swap", "t-0/my.index", "t-0/._" + segment.Name(0)} {
+		must(t, disk.ReplaceFile(mem, "/d/"+name, []byte("foreign")))
+	}
+	if found := corruptions(t, mem); len(found) > 0 {
+		t.Errorf("%+v", found)
+	}
+}
+
+// An operator may link set-aside to another disk for a start. A log cannot be renamed to there, which is no disk failure.
+func TestSetAsideOnAnotherFileSystem(t *testing.T) {
+	e := mustOpen(t, smallOptions(mounted{disk.NewMem(), "/d/set-aside"}, "/d"))
+	l := committedLog(t, e)
+	if _, err := e.SetAside("t-0"); err == nil || !strings.Contains(err.Error(), "remove that link") || e.Err() != nil {
+		t.Fatalf("SetAside returns %v, and the engine's error is %v", err, e.Err())
+	}
+	must(t, received(6)(e, l))
+}
+
+// An unlogged log has rolled a segment that no checkpoint recorded before the process ended. The next start records it
+// in its checkpoint, so its name must then survive a power cut, even if the log is never opened.
+func TestSegmentThatAStartFoundKeepsItsName(t *testing.T) {
+	mem := disk.NewMem()
+	var shortage atomic.Bool
+	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+		// no checkpoint, no seal
+		if shortage.Load() && (op == "create" && !strings.HasSuffix(name, ".log") || op == "syncdir") {
+			return syscall.EMFILE
+		}
+		return nil
+	}), "/d"))
+	w := newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 3000, Durability: PageCache})
+	if err := e.checkpoints.await(); err != nil {
+		t.Fatal(err)
+	}
+	shortage.Store(true)
+	for range 5 {
+		appendAll(t, l, w, makeBatch(strings.Repeat("x", 2000), 1, 0))
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := mustOpen(t, smallOptions(mem, "/d")).Close(); err != nil {
+		t.Fatal(err)
+	}
+	e = mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0), "/d"))
+	if got := len(values(t, mustLog(t, e, "t-0", LogOptions{Durability: PageCache}), 0, 1<<20)); got != 5 {
+		t.Errorf("%d records are there, want 5", got)
+	}
 }

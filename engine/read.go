@@ -4,165 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sort"
-	"sync"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
-
-// Span is a range of consecutive whole batches of a log. It keeps the segment file open, or its bytes in memory, until
-// Release. The zero Span is empty. A Span may be copied, but only one copy may be used and released.
-type Span struct {
-	seg  *segment.Segment // nil if the bytes are not in the file
-	pos  int64
-	size int
-	next batch.Offset
-	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
-
-	cold  bool         // the disk was read for it
-	loads *cold.Cursor // owns the memory of hot that no cache does; may be nil
-}
-
-var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
-
-func releaseHot(h *tail.Pinned) {
-	h.Release()
-	hots.Put(h)
-}
-
-// spanOf reads from extents. The Span is empty if they do not hold from. The caller holds the log's lock.
-func spanOf(extents tail.Extents, from, end batch.Offset, maxBytes int) Span {
-	h := hots.Get().(*tail.Pinned)
-	next := extents.Read(h, from, end, maxBytes)
-	if h.Size == 0 {
-		releaseHot(h)
-		return Span{next: from}
-	}
-	return Span{size: h.Size, next: next, hot: h}
-}
-
-// MemorySpan returns a Span of batches that the caller has read elsewhere, and that end at next. They must not change.
-func MemorySpan(next batch.Offset, batches ...[]byte) Span {
-	s := Span{next: next, hot: hots.Get().(*tail.Pinned)}
-	s.hot.Bufs = append(s.hot.Bufs, batches...)
-	for _, b := range batches {
-		s.size += len(b)
-	}
-	return s
-}
-
-// Size returns the length in bytes.
-func (s Span) Size() int { return s.size }
-
-// Next returns the offset after the span's last record. For an empty span it is the requested offset, or the end of the
-// offset gap that starts there.
-func (s Span) Next() batch.Offset { return s.next }
-
-// Cold reports whether any of the bytes came from the disk, and not from a cache. See Log.Prefetch.
-func (s Span) Cold() bool { return s.cold }
-
-// File returns the descriptor and the position of the span's first byte, for sendfile. If the bytes are only in memory
-// or the disk has no descriptors, ok is false and the caller must use Buffers or AppendTo. The descriptor is valid
-// until Release and must not be closed or seeked.
-func (s Span) File() (fd uintptr, pos int64, ok bool) {
-	if s.seg == nil {
-		return 0, 0, false
-	}
-	fd, ok = s.seg.Descriptor()
-	return fd, s.pos, ok
-}
-
-// Buffers returns the span's bytes if they are in memory, and nil otherwise. They are read only, and valid until Release.
-// A batch may continue in the next buffer.
-func (s Span) Buffers() [][]byte {
-	if s.hot == nil {
-		return nil
-	}
-	return s.hot.Bufs
-}
-
-// Loan lets the caller hand the pages of Buffers to the kernel, which can refer to them after Release (E10). It returns
-// nil if the caller must copy them. Otherwise the pages count against the cache until the caller calls end, which it
-// does once, when the kernel is done with them. Call Loan once for each Span that is about to be sent.
-func (s Span) Loan() (end func()) {
-	if s.hot == nil {
-		return nil
-	}
-	return s.hot.Lend()
-}
-
-// AppendTo appends the span's bytes to dst. Small, recent spans come from memory, without a system call.
-func (s Span) AppendTo(dst []byte) ([]byte, error) {
-	if s.hot != nil {
-		for _, b := range s.hot.Bufs {
-			dst = append(dst, b...)
-		}
-		return dst, nil
-	}
-	if s.seg == nil {
-		return dst, nil
-	}
-	at := len(dst)
-	dst = slices.Grow(dst, s.size)[:at+s.size]
-	if err := s.seg.ReadAt(dst[at:], s.pos); err != nil {
-		return dst[:at], asCorrupt(fmt.Errorf("%s: read %d bytes at %d: %w", s.seg.Path, s.size, s.pos, err))
-	}
-	return dst, nil
-}
-
-// Headers calls f with the header and size of each batch in the span, until f returns false. It reads no records. h
-// is valid only during the call. Errors: ErrCorrupt, I/O errors.
-func (s Span) Headers(f func(h batch.Batch, size int) bool) error {
-	if s.hot == nil && s.seg != nil {
-		return asCorrupt(s.seg.Walk(s.pos, s.pos+int64(s.size), func(_ int64, h batch.Batch, size int64) bool {
-			return f(h, int(size))
-		}))
-	}
-	var h [batch.HeaderSize]byte
-	have, skip := 0, 0 // bytes of the next header; bytes before it
-	for _, buf := range s.Buffers() {
-		for skip < len(buf) {
-			n := copy(h[have:], buf[skip:])
-			if have, skip = have+n, skip+n; have < len(h) {
-				break
-			}
-			size, err := batch.SizeOf(h[:])
-			if err != nil {
-				return fmt.Errorf("%w: %w", ErrCorrupt, err)
-			}
-			if !f(h[:], int(size)) {
-				return nil
-			}
-			have, skip = 0, skip+int(size)-len(h)
-		}
-		skip -= len(buf)
-	}
-	if have > 0 || skip > 0 {
-		return fmt.Errorf("%w: %w", ErrCorrupt, batch.ErrShort)
-	}
-	return nil
-}
-
-// Release releases the file and the memory. It is safe on an empty Span, and more than once.
-func (s *Span) Release() {
-	if s.hot != nil {
-		releaseHot(s.hot)
-		s.hot = nil
-	}
-	if s.loads != nil {
-		s.loads.Close()
-		s.loads = nil
-	}
-	if s.seg != nil {
-		_ = s.seg.Release() // closing a read-only file loses nothing
-		s.seg = nil
-	}
-}
 
 // Read returns whole stored batches, starting with the one that holds from. It returns at most maxBytes, but at least
 // one batch, and only batches entirely below end. Pass the high watermark as end; it is capped at FlushedEnd. If from
@@ -558,115 +406,59 @@ func asCorrupt(err error) error {
 	return err
 }
 
-// Timestamped is a record's offset, timestamp and leader epoch.
-type Timestamped struct {
-	Offset    batch.Offset
-	Timestamp int64 // ms
-	Epoch     batch.Epoch
+// Oversized implements replicalog.Log.
+func (r replicaControl) Oversized(from, end batch.Offset, maxBytes int) (size int) {
+	size, known := r.l.cachedSize(from, end)
+	if !known {
+		size = r.l.storedSize(from, end, maxBytes)
+	}
+	if size <= maxBytes {
+		return 0
+	}
+	return size
 }
 
-// OffsetForTime finds the first flushed record whose timestamp is at least ms; ok is false if there is none. It ignores
-// trimmed records that are still in the first segment.
-func (l *Log) OffsetForTime(ms int64) (t Timestamped, ok bool, err error) {
-	if err := l.writeOut(); err != nil {
-		return t, false, err
-	}
-	start := l.StartOffset()
-	for from := batch.Offset(0); ; {
-		w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
-			return s.FloorTime(ms), s.Base >= from && s.Newest().Time >= ms
-		})
-		if w.seg == nil {
-			return t, false, nil
-		}
-		from = w.seg.Base + 1 // if the matches here were trimmed, the next segment may have more
-		if t, ok, err = w.findTime(ms, start); ok || err != nil {
-			return t, ok, err
-		}
-	}
-}
-
-// MaxTimestamp finds the first record with the largest timestamp among the flushed ones that were not trimmed.
-func (l *Log) MaxTimestamp() (t Timestamped, ok bool, err error) {
-	if err := l.writeOut(); err != nil {
-		return t, false, err
-	}
-	newest := int64(-1)
-	l.mu.Lock()
-	for _, p := range l.segments.list {
-		newest = max(newest, p.seg.Newest().Time)
-	}
-	l.mu.Unlock()
-	// one iteration, unless that record was trimmed or compacted away
-	for least, most, ms := int64(0), newest, newest; least <= most; ms = least + (most-least)/2 {
-		at, found, err := l.OffsetForTime(ms)
-		switch {
-		case err != nil:
-			return t, false, err
-		case !found:
-			most = ms - 1
-		case at.Timestamp >= most:
-			return at, true, nil
-		default:
-			t, ok, least = at, true, at.Timestamp+1
-		}
-	}
-	return t, ok, nil
-}
-
-// timeWindow returns a window on the first segment that want accepts, from the position that want returns.
-func (x *segmentList) timeWindow(want func(*segment.Segment) (int64, bool)) (w window) {
-	l := x.l
+// cachedSize returns the size of the first batch in [from, end), or 0 if there is none. known is false if only a segment
+// can tell.
+func (l *Log) cachedSize(from, end batch.Offset) (size int, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range x.list {
-		if from, ok := want(p.seg); ok {
-			p.seg.Acquire()
-			from = p.pastCorruption(from, l.core.Start)
-			return window{log: l, segment: p, seg: p.seg, sums: p.seg.Sums(), floor: from, limit: p.seg.Size()}
-		}
+	end = min(end, l.core.Flushed) // E3
+	if from < l.core.Start || from >= end || l.core.Closed() {
+		return 0, true
 	}
-	return w
+	if i, ok := l.recent.Find(from); ok {
+		if b := l.recent.Get(i); b.Next <= end {
+			size = int(b.Size)
+		}
+		return size, true
+	}
+	s := spanOf(l.recent.Direct, from, end, 1)
+	defer s.Release()
+	return s.size, s.size > 0
 }
 
-// EpochEnd returns the largest leader epoch in the log that is at most e, and its end offset, which for the newest
-// epoch is the end of the log. If the log has no such epoch, the end offset is the start of its oldest epoch. ok is
-// false only for NoEpoch (KIP-101, KIP-279).
-func (l *Log) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.state.Epochs.EndOf(e, l.core.Flushed)
-}
-
-// findTime finds the first record at or after start whose timestamp is at least ms. It skips older batches, and the
-// empty ones that compaction leaves, by their headers. It releases the window's segment reference.
-func (w *window) findTime(ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
-	if w.seg == nil {
-		return t, false, nil
+// storedSize returns the size in the header of the first batch in [from, end). It returns 0 without I/O if the index shows
+// that the batch fits maxBytes, and after an error, which a Read then reports.
+func (l *Log) storedSize(from, end batch.Offset, maxBytes int) int {
+	w, err := l.segments.window(from, end)
+	if err != nil || w.seg == nil {
+		return 0
 	}
 	defer func() { _ = w.seg.Release() }() // read-only
-	var bad error
-	checked := w.floor // headers below this position are verified
-	if bad = w.sums.CheckCold(checked, checked+1); bad == nil {
-		err = w.seg.Walk(w.floor, w.limit, func(pos int64, h batch.Batch, size int64) bool {
-			if pos >= checked {
-				bad = w.sums.CheckCold(pos, pos+1)
-				checked = pos + checkedStep
-			}
-			if bad != nil || h.MaxTimestamp() < ms || h.LastOffset() < start || h.Count() == 0 {
-				return bad == nil
-			}
-			t, ok, bad = w.findInBatch(pos, size, ms, start)
-			return !ok && bad == nil
-		})
-		err = w.sums.Explain(err, w.floor, w.limit)
-	}
-	if err = errors.Join(bad, err); err != nil {
-		w.segment.quarantineError(err)
-		return t, false, asCorrupt(err)
-	}
-	return t, ok, nil
-}
 
-// checkedStep is how many bytes a header scan advances between checks: about one block of segment.Sums.
-const checkedStep = 32 << 10
+	// The batch is either the indexed one at the ceiling, or lies between the floor and that.
+	l.mu.Lock()
+	ceiling := w.seg.CeilingOffset(from)
+	largest := max(ceiling-w.floor, w.seg.CeilingPosition(ceiling+1)-ceiling)
+	l.mu.Unlock()
+	if largest <= int64(maxBytes) {
+		return 0
+	}
+
+	at, ok := w.sums.FindUnverified(from, w.floor, w.limit)
+	if !ok || at.Next > w.end {
+		return 0
+	}
+	return int(at.Size)
+}

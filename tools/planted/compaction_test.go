@@ -4,7 +4,7 @@ import "slices"
 
 // compaction has the guards of compaction, and of the record of what it has removed.
 var compaction = slices.Concat(
-	guardsOf("engine/compaction.go",
+	guardsOf("engine/retention_compaction.go",
 		guard{"a log is compacted without the setting", "TestVerifyGoesOnWithoutASideFile", never("!o.Compact")},
 		guard{"compaction follows a jump of the clock", "TestCompactionLagIgnoresAJumpOfTheClock",
 			replace("l.e.vol.SteadyTime()", "l.e.vol.LimitedTime()")},
@@ -113,7 +113,7 @@ var compaction = slices.Concat(
 		guard{"an empty replica starts over", "TestResume", always("start < end")},
 		guard{"a stale replica resumes", "TestResume", never("case «r.Stale»")},
 	),
-	guardsOf("engine/erased.go",
+	guardsOf("engine/replica_erased.go",
 		guard{"a record that an older release has outdated is trusted", "TestErasedIsAssumedWhenLost",
 			always("file.Compacted >= l.ckpt.cleaned")},
 		guard{"another log's record is trusted", "TestErasedOfAnotherLogIsNotTrusted", never("file.Log != l.id")},

@@ -67,14 +67,14 @@ var gate = []plan{
 	}},
 	{unit("broker/internal/cluster/decisions", "TestReassignmentWaitsForItsVerification"), []bug{ignoresVerifiedBrokers}},
 	{unit("engine", "TestReplacementsShareTheRoom"), []bug{
-		{"replacements do not count each other", []edit{{"engine/room.go", "size+outstanding <= free", "size <= free"}}},
+		{"replacements do not count each other", []edit{{"engine/replica_setaside.go", "size+outstanding <= free", "size <= free"}}},
 	}},
 	{unit("engine", "TestCopyKnowsItsCommittedRecords"), []bug{
-		{"a copy that is the operator's is deleted", []edit{{"engine/copies.go", "c.Dir == dir && c.State.Unsettled()", "c.Dir == dir"}}},
+		{"a copy that is the operator's is deleted", []edit{{"engine/replica_setaside.go", "c.Dir == dir && c.State.Unsettled()", "c.Dir == dir"}}},
 	}},
 	{unit("engine", "TestTruncationKeepsUnconfirmedRecords"), []bug{
-		{"a restarted replica truncates without a copy", []edit{{"engine/unconfirmed.go", "from >= unconfirmed ||", "from >= unconfirmed || true ||"}}},
-		{"another broker's restart leaves no record unconfirmed", []edit{{"engine/unconfirmed.go", "if l.replica.replicated {", "if false {"}}},
+		{"a restarted replica truncates without a copy", []edit{{"engine/replica_setaside.go", "from >= unconfirmed ||", "from >= unconfirmed || true ||"}}},
+		{"another broker's restart leaves no record unconfirmed", []edit{{"engine/replica_setaside.go", "if l.replica.replicated {", "if false {"}}},
 	}},
 	{simulation("broker/sim", "TestLosses"), []bug{
 		{"a restart of another broker goes unnoticed", []edit{{"broker/internal/replicas/topics/reconcile/restarts.go", "return epoch == b.Epoch", "return true"}}},

@@ -26,7 +26,7 @@ var safeguards = slices.Concat(
 	guardsOf("broker/internal/base/fair/victim.go",
 		guard{"a modest client loses its idle connection", "TestVictim", always("u.Holder == largest")},
 	),
-	guardsOf("engine/relaxed.go",
+	guardsOf("engine/write_publish.go",
 		guard{"a relaxed log ignores its flush count", "TestFlushRecordsBoundsTheLoss", never("l.unsynced >= limit")},
 		guard{"a relaxed log does not sync a new segment's name", "TestFlushIntervalCoversNewSegments", always("p.linked.Load()")},
 	),

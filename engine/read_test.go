@@ -1,0 +1,179 @@
+package engine
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// The newest batches are located, and small ones returned, without a system call. Older ones are read from the file,
+// with the same result.
+func TestTailIsReadWithoutSystemCalls(t *testing.T) {
+	var calls atomic.Int64
+	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+		if strings.HasSuffix(name, ".log") && op != "write" && op != "sync" {
+			calls.Add(1)
+		}
+		return nil
+	})
+	e := mustOpen(t, smallOptions(fs, "/d"))
+	w := newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 1 << 20})
+	for i := range 300 {
+		appendAll(t, l, w, makeBatch(fmt.Sprint(i), 3, 0))
+	}
+	read := func(from batch.Offset, maxBytes int) (got []byte, next batch.Offset, n int64) {
+		before := calls.Load()
+		s, err := l.Read(from, 900, maxBytes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Release()
+		if got, err = s.AppendTo(nil); err != nil || len(got) != s.Size() {
+			t.Fatal(err, len(got), s.Size())
+		}
+		return got, s.Next(), calls.Load() - before
+	}
+	l.mu.Lock()
+	hottest := l.recent.Get(0).Base
+	l.mu.Unlock()
+	for from := batch.Offset(0); from < 900; from += 7 {
+		for _, maxBytes := range []int{1, 500, 20_000} {
+			got, next, n := read(from, maxBytes)
+			if hot := from >= hottest; hot && n != 0 || !hot && n == 0 {
+				t.Fatalf("offset %d (hot from %d): %d system calls", from, hottest, n)
+			}
+			l.mu.Lock()
+			known := l.recent
+			l.recent.Clear()
+			l.mu.Unlock()
+			cold, coldNext, _ := read(from, maxBytes)
+			l.mu.Lock()
+			l.recent = known
+			l.mu.Unlock()
+			if string(cold) != string(got) || next != coldNext {
+				t.Fatalf("offset %d, at most %d: %d bytes to %d from memory, %d to %d from the file", from, maxBytes,
+					len(got), next, len(cold), coldNext)
+			}
+		}
+	}
+	s, err := l.Read(890, 900, 1000)
+	if err != nil || s.hot == nil {
+		t.Fatal("not from memory", err)
+	}
+	if n := testing.AllocsPerRun(100, func() {
+		s, _ := l.Read(890, 900, 1000)
+		s.Release()
+	}); n > 0 && !testenv.Race {
+		t.Errorf("%.0f allocations a read", n)
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if b, err := s.AppendTo(nil); err != nil || len(b) != s.Size() {
+		t.Errorf("a span that is held outlives the engine: %d bytes, %v", len(b), err)
+	}
+	s.Release()
+}
+
+// A read returns everything that is flushed and fits, even if the segment holds only the first part so far. That holds
+// whether or not the rest is small enough to serve from memory, and whether or not the start is still cached.
+func TestReadGoesOnBehindTheSegment(t *testing.T) {
+	for name, c := range map[string]struct {
+		size    int
+		restart bool
+	}{
+		"small": {100, false}, "large": {hotBytes * 2 / 3, false}, "small, begun before a restart": {100, true},
+		"large, begun before a restart": {hotBytes * 2 / 3, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := smallOptions(disk.NewMem(), "/d")
+			e, w := mustOpen(t, o), newWatcher()
+			l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+			add := func(n int) {
+				for range n {
+					appendAll(t, l, w, makeBatch(strings.Repeat("x", c.size), 1, 0))
+				}
+			}
+			add(3)
+			if err := l.writeOut(); err != nil {
+				t.Fatal(err)
+			}
+			if c.restart {
+				if err := e.Close(); err != nil {
+					t.Fatal(err)
+				}
+				e = mustOpen(t, o)
+				l = mustLog(t, e, "t-0", LogOptions{Observer: w})
+			}
+			add(3)
+			s, err := l.Read(1, 5, 1<<20)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Release()
+			b, err := s.AppendTo(nil)
+			if err != nil || s.Next() != 5 || len(b) != s.Size() || s.Size() < 4*c.size {
+				t.Errorf("%d bytes up to offset %d, want all of [1, 5); %v", len(b), s.Next(), err)
+			}
+		})
+	}
+}
+
+func TestOversizedAgreesWithRead(t *testing.T) {
+	sizes := []int{100, 300_000, 300_000, 100, 100, 5000, 200_000, 100, 400_000}
+	for name, add := range map[string]func(*coldLog, *testing.T, batch.Epoch, ...int){
+		"stored": (*coldLog).add, "cached": (*coldLog).addCached,
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := smallOptions(disk.NewMem(), "/d")
+			o.CommitFileBytes = 4 << 20
+			c := newColdLog(t, mustOpen(t, o), "t-0", LogOptions{SegmentBytes: 700_000})
+			add(c, t, 3, sizes...)
+			r := replicaControl{l: c.Log}
+			for from := range c.EndOffset() {
+				b := c.batches[from/2]
+				for _, limit := range []int{0, len(b) - 1, len(b), 250_000} {
+					want := 0
+					if len(b) > limit {
+						want = len(b)
+					}
+					if got := r.Oversized(from, c.EndOffset(), limit); got != want {
+						t.Errorf("offset %d, limit %d: %d, want %d", from, limit, got, want)
+					}
+				}
+				if got := r.Oversized(from, b.NextOffset()-1, 0); got != 0 {
+					t.Errorf("offset %d: %d for a batch that is not below the end", from, got)
+				}
+			}
+		})
+	}
+}
+
+func TestOversizedReadsOnlyHeaders(t *testing.T) {
+	var reads atomic.Int32
+	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+		if op == "read" && path.Ext(name) == ".log" {
+			reads.Add(1)
+		}
+		return nil
+	})
+	c := newColdLog(t, mustOpen(t, coldOptions(fs, "/d")), "t-0", LogOptions{}, 300_000, 300_000, 300_000)
+	// Verifying or reading the batch would find this.
+	must(t, poke(fs, partsOf(c.Log)[0].seg.Path, 450_000))
+	c.evict(t)
+	r := replicaControl{l: c.Log}
+	reads.Store(0)
+	if got := r.Oversized(2, 6, 400_000); got != 0 || reads.Load() > 0 {
+		t.Errorf("a batch that the index shows to fit: %d, after %d reads", got, reads.Load())
+	}
+	if got := r.Oversized(2, 6, 200_000); got != len(c.batches[1]) || reads.Load() > 2 {
+		t.Errorf("a batch that does not fit: %d, after %d reads", got, reads.Load())
+	}
+}

@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/erased"
+)
+
+// Erased is the record of what compaction has removed from a log, or from the logs that it was copied from. A follower
+// passes its leader's to Erased.Resume, and then calls Replica.Inherit or Replica.MarkStale as that says.
+type Erased = erased.Record
+
+// ErasedOffsets is the part of Erased that a copy inherits.
+type ErasedOffsets = erased.Offsets
+
+// ErasedSource identifies the log that a copy inherits from.
+type ErasedSource = erased.Source
+
+// The results of Erased.Resume.
+const (
+	ResumeContinue  = erased.Continue
+	ResumeInherit   = erased.Inherit
+	ResumeStartOver = erased.StartOver
+)
+
+// Erased implements replicalog.Log.
+func (r replicaControl) Erased() (record Erased, ok bool) {
+	if p := r.l.replica.erased.Load(); p != nil {
+		return *p, true
+	}
+	return record, false
+}
+
+// Inherit implements replicalog.Log.
+func (r replicaControl) Inherit(o ErasedOffsets, from ErasedSource) error {
+	return r.l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
+}
+
+// MarkStale implements replicalog.Log.
+func (r replicaControl) MarkStale(required batch.Offset) error {
+	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
+}
+
+// ConfirmComplete implements replicalog.Log.
+func (r replicaControl) ConfirmComplete() {
+	l := r.l
+	r.ClearSuspect()
+	r.CompleteInitialSync()
+	l.clearDiverged()
+	l.e.room.filled(l.name)
+	was, ok := r.Erased()
+	end := l.EndOffset()
+	if !ok || was.Complete(end) == was {
+		return
+	}
+	if was.Short(end) && len(l.e.copies.pending(l.name)) > 0 {
+		l.e.o.Logger.Warn("keeping the old copy of a log, because its replacement may lack its records; delete it when you no longer need it",
+			"log", l.name, "dir", l.e.copies.parent())
+	}
+	l.e.copies.replaced(l.name, was.Short(end))
+	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
+}
+
+// raiseErased durably records a removal, before it happens (erased.X1). It creates the record if there is none.
+func (l *Log) raiseErased(o ErasedOffsets) error {
+	return l.updateErased(func(was Erased) Erased { return was.Raise(o) })
+}
+
+// updateErased changes the record, first on disk and then in memory. Errors: those of Replica.Inherit.
+func (l *Log) updateErased(change func(Erased) Erased) error { return l.storeErased(change, false) }
+
+// assumeErased is updateErased for a change that must take effect even on a full disk. If it is not stored, the next
+// start arrives at it again.
+func (l *Log) assumeErased(change func(Erased) Erased) {
+	_ = l.storeErased(change, true) // the volume reports a failed disk
+}
+
+func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
+	if !l.locks.lock(core.SnapshotLock) {
+		return fmt.Errorf("%w: %s", ErrClosed, l.name)
+	}
+	defer l.locks.unlock(core.SnapshotLock)
+	was, ok := replicaOf(l).Erased()
+	now := change(was)
+	if ok && now == was {
+		return nil
+	}
+	err := l.e.Err()
+	if l.locks.closed() {
+		err = fmt.Errorf("%w: %s", ErrClosed, l.name)
+	} else if err == nil {
+		err = l.e.vol.Classify(l.dir.WriteErased(erased.File{Record: now, Log: l.id, Name: l.name}))
+	}
+	if err == nil || always {
+		l.replica.erased.Store(&now)
+	}
+	return err
+}
+
+// loadErased reads the record and the marks of a log that is being opened, and has its high watermark. Errors: I/O errors.
+func (l *Log) loadErased(exists bool) error {
+	if exists {
+		if err := errors.Join(l.readErased(), l.loadDiverged()); err != nil {
+			return err
+		}
+	}
+	for _, c := range l.e.copies.find(func(c *oldCopy) bool { return c.Log == l.name && c.required > 0 }) {
+		l.assumeErased(func(was Erased) Erased { was.Required = max(was.Required, c.required); return was })
+		l.e.room.expect(l.name, segmentBytes(l.e.copies.dir(&c)))
+	}
+	return nil
+}
+
+// readErased reads the record. If it is lost, or a release without it has compacted the log, then any committed tombstone
+// or marker may be gone.
+func (l *Log) readErased() error {
+	file, err := l.dir.ReadErased()
+	if err == nil && file.Log != l.id {
+		err = fmt.Errorf("%w: it belongs to log %d", erased.ErrCorrupt, file.Log)
+	}
+	switch {
+	case err == nil:
+		if l.replica.erased.Store(&file.Record); file.Compacted >= l.ckpt.cleaned {
+			return nil
+		}
+	case errors.Is(err, erased.ErrCorrupt):
+		l.e.o.Logger.Warn("cannot read what compaction has removed from a log; a replica that is behind this one will copy it again",
+			"log", l.name, "err", err)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	case l.ckpt.cleaned == 0 && !(l.ckpt.compacted && l.opts().Compact):
+		return nil
+	}
+	worst := ErasedOffsets{Compacted: l.ckpt.cleaned, Producers: l.ckpt.cleaned, Deletes: max(l.ckpt.cleaned, l.replica.ceiling(&l.core))}
+	l.e.o.Logger.Debug("assuming that compaction has removed tombstones", "log", l.name, "below", int64(worst.Deletes))
+	l.assumeErased(func(was Erased) Erased { return was.Raise(worst) })
+	return nil
+}
+
+// A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
+// and transaction markers that the replica still needs (Replica.SetReplicatedEnd). Other replicas may have removed them
+// before the new replica existed. A leader tells that by its Erased record, but one of a release before format 5 has none.
+// Checkpoints therefore record the leader epoch in which the initial sync began.
+
+// NeedsInitialSync implements replicalog.Log.
+func (r replicaControl) NeedsInitialSync(epoch batch.Epoch) bool {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.opts().Compact && l.core.Start == l.core.Next && l.ckpt.initialSync != commit.InitialSyncTag(epoch)
+}
+
+// BeginInitialSync implements replicalog.Log.
+func (r replicaControl) BeginInitialSync(epoch batch.Epoch) error {
+	l := r.l
+	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in skip
+		return err
+	}
+	l.mu.Lock()
+	l.ckpt.initialSync, l.ckpt.compacted = commit.InitialSyncTag(epoch), true
+	l.mu.Unlock()
+	err := l.e.checkpoints.await()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		l.ckpt.initialSync = 0 // BeginInitialSync must be called again
+		return err
+	}
+	l.ckpt.gaps = true
+	return nil
+}
+
+// InitialSync implements replicalog.Log.
+func (r replicaControl) InitialSync(epoch batch.Epoch) (syncing, sameEpoch bool) {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ckpt.initialSync != 0, l.ckpt.initialSync == commit.InitialSyncTag(epoch)
+}
+
+// CompleteInitialSync implements replicalog.Log.
+func (r replicaControl) CompleteInitialSync() {
+	l := r.l
+	l.mu.Lock()
+	was := l.ckpt.initialSync
+	l.ckpt.initialSync = 0
+	l.mu.Unlock()
+	if was != 0 {
+		l.e.checkpoints.due.Store(true)
+	}
+}

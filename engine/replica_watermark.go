@@ -1,0 +1,213 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/recovery"
+	"github.com/streambus/streambus/engine/internal/watermark"
+)
+
+// HighWatermark implements replicalog.Log.
+func (r replicaControl) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
+
+// watermarks checkpoints the high watermarks of replicated logs, periodically, before a compaction and at Close.
+type watermarks struct {
+	e       *Engine
+	loaded  map[uint64]watermark.Entry // by log id; read-only after load
+	writes  *coalescer
+	written []watermark.Entry // the file's content; owned by the write in progress
+
+	suspects suspects
+}
+
+func (w *watermarks) file() string { return path.Join(w.e.o.Dir, logdir.WatermarkFile) }
+
+// load reads the checkpoint. The engine can start without it.
+func (w *watermarks) load() {
+	b, err := disk.ReadFile(w.e.o.FS, w.file(), watermark.MaxBytes)
+	if err == nil {
+		w.written, err = watermark.Parse(b)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		w.e.o.Logger.Warn("cannot read the high watermark checkpoint; partitions below min ISR are unreadable until their ISR recovers",
+			"file", w.file(), "err", err)
+		w.e.SuspectAll() // the file may have listed any log as suspect
+	}
+	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
+	for _, entry := range w.written {
+		if entry.Log&watermark.Suspect != 0 {
+			w.suspects.add(entry.Log &^ watermark.Suspect)
+		} else {
+			w.loaded[entry.Log] = entry
+		}
+	}
+}
+
+// restore gives a log that is being opened its checkpointed high watermark. Records were also committed before they
+// were deleted or compacted, which holds even if that checkpoint is lost.
+func (w *watermarks) restore(l *Log) {
+	if !l.replica.replicated {
+		w.suspects.clear(l.id) // no other replica could confirm it
+		return
+	}
+	high := max(l.core.Start, min(l.ckpt.cleaned, l.core.Flushed))
+	if entry, ok := w.loaded[l.id]; ok {
+		high = max(high, entry.Committed(&l.state.Epochs, l.core.Flushed))
+	}
+	l.replica.high.Store(int64(high))
+	l.replica.unconfirmed = l.core.Flushed
+	w.e.copies.noteRecoveredEpoch(l)
+}
+
+// run writes the checkpoint at every interval, until the engine stops.
+func (w *watermarks) run() {
+	tick := time.NewTicker(w.e.o.WatermarkInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-w.e.vol.Stopped():
+			return
+		case <-w.e.vol.Failed():
+			return
+		case <-tick.C:
+			_ = w.write() // the volume reports the error, and the next tick retries
+			w.e.copies.forgetDeleted()
+		}
+	}
+}
+
+// write replaces the file if a high watermark has moved. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
+func (w *watermarks) write() error { return w.writes.do(w.replace) }
+
+func (w *watermarks) replace() error {
+	entries := w.collect()
+	if err := w.e.Err(); err != nil || slices.Equal(entries, w.written) {
+		return err
+	}
+	if err := commit.ReplaceFile(w.e.o.FS, w.file(), watermark.Encode(entries)); err != nil {
+		return w.e.vol.Classify(err)
+	}
+	w.written = entries
+	return nil
+}
+
+// collect returns the entries of all logs, by id. A log that has not been opened keeps the entry that it had.
+func (w *watermarks) collect() []watermark.Entry {
+	c, entries := w.e.catalog, maps.Clone(w.loaded)
+	c.mu.Lock()
+	maps.DeleteFunc(entries, func(id uint64, _ watermark.Entry) bool { _, exists := c.known[id]; return !exists })
+	c.mu.Unlock()
+	replicated := len(w.written) > 0
+	for _, l := range c.open() {
+		delete(entries, l.id)
+		if !l.replica.replicated {
+			continue
+		}
+		replicated = true
+		l.mu.Lock()
+		if entry, ok := watermark.Of(l.id, l.replica.ceiling(&l.core), &l.state.Epochs); ok {
+			entries[l.id] = entry
+		}
+		l.mu.Unlock()
+	}
+	all := slices.Collect(maps.Values(entries))
+	if replicated {
+		all = append(all, w.suspectEntries()...)
+	}
+	slices.SortFunc(all, func(a, b watermark.Entry) int { return cmp.Compare(a.Log, b.Log) })
+	return all
+}
+
+// Suspect implements replicalog.Log.
+func (r replicaControl) Suspect() bool { return r.l.e.watermarks.suspects.has(r.l.id) }
+
+// ClearSuspect implements replicalog.Log.
+func (r replicaControl) ClearSuspect() { r.l.e.watermarks.suspects.clear(r.l.id) }
+
+// SuspectAll makes all logs suspect, because the data directory is known to be an old copy.
+func (e *Engine) SuspectAll() {
+	e.catalog.mu.Lock()
+	all := slices.Collect(maps.Keys(e.catalog.known))
+	e.catalog.mu.Unlock()
+	for _, id := range all {
+		e.watermarks.suspects.add(id)
+	}
+}
+
+// suspects is the set of suspect logs. The high watermark checkpoint stores it.
+type suspects struct {
+	mu   lock.Mutex
+	logs map[uint64]bool
+}
+
+func (s *suspects) add(id uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.logs == nil {
+		s.logs = map[uint64]bool{}
+	}
+	s.logs[id] = true
+}
+
+func (s *suspects) has(id uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.logs[id]
+}
+
+func (s *suspects) clear(id uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.logs, id)
+}
+
+func (s *suspects) all() []uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.logs))
+}
+
+// findSuspects adds the logs that a recovery makes suspect, and checkpoints that at once: the next recovery would find
+// nothing wrong. Error: ErrFailed.
+func (w *watermarks) findSuspects(p *recovery.Plan) error {
+	for _, l := range p.Logs {
+		s := l.State
+		entry, checkpointed := w.loaded[s.ID]
+		short := checkpointed && entry.High > s.End && l.Verdict != recovery.Remove
+		if short {
+			w.e.o.Logger.Warn("log ends below its checkpointed high watermark", "log", s.Name, "end_offset", int64(s.End),
+				"high_watermark", int64(entry.High))
+		}
+		if short || l.Suspect {
+			w.suspects.add(s.ID)
+		}
+	}
+	if len(w.written) > 0 { // otherwise no log is replicated, or has been for long
+		_ = w.write() // run retries after a shortage
+	}
+	return w.e.Err()
+}
+
+// suspectEntries returns the checkpoint's entries for the suspect logs that exist.
+func (w *watermarks) suspectEntries() (entries []watermark.Entry) {
+	c, all := w.e.catalog, w.suspects.all()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range all {
+		if _, exists := c.known[id]; exists {
+			entries = append(entries, watermark.Entry{Log: id | watermark.Suspect})
+		}
+	}
+	return entries
+}

@@ -1,0 +1,574 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/cold"
+	"github.com/streambus/streambus/engine/internal/compact"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/pace"
+	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/txn"
+)
+
+// CleanerOptions configure compaction. Values below 1 act as 1.
+type CleanerOptions struct {
+	// how many logs are compacted at once; besides them, one that is small or has LogOptions.Reserve
+	Threads        int
+	MapBytes       int   // the most memory for the offset maps of all threads; a map exists only during a round
+	BytesPerSecond int64 // the limit on reads plus writes of all threads
+}
+
+// SetCleaner replaces Options.CleanerBytes and Options.CleanBytesPerSecond, and the default of one thread. The rate
+// applies within a second, and the rest from the next round on.
+func (e *Engine) SetCleaner(o CleanerOptions) {
+	o.Threads, o.BytesPerSecond = max(o.Threads, 1), max(o.BytesPerSecond, 1)
+	e.cleaners.options.Store(&o)
+	e.pacer.SetLimit(pace.Compaction, o.BytesPerSecond)
+	e.maintenance.signal()
+}
+
+// cleaners runs the compaction rounds that the maintenance goroutine finds due, each in its own goroutine.
+type cleaners struct {
+	options atomic.Pointer[CleanerOptions]
+
+	mu    lock.Mutex // a leaf
+	queue compact.Queue[*Log]
+}
+
+// cleanerBacklog is the part of a log that waits for compaction. The log's lock guards it.
+type cleanerBacklog struct {
+	bytes int64         // dirty bytes; 0 while no round is due
+	since time.Duration // when a round became due, by Volume.Elapsed
+}
+
+// setBacklog records the dirty bytes of the round that is due, or 0.
+func (x maintenanceLock) setBacklog(bytes int64) {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tasks.backlog.bytes == 0 && bytes > 0 {
+		l.tasks.backlog.since = l.e.vol.Elapsed()
+	}
+	l.tasks.backlog.bytes = bytes
+}
+
+func (c *cleaners) add(l *Log, class compact.Class) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue.Add(l, class)
+}
+
+// dispatch starts the rounds for which a lane is free. Only the maintenance goroutine calls it.
+func (c *cleaners) dispatch(e *Engine) {
+	o := c.options.Load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		l, express, ok := c.queue.Next(o.Threads)
+		if !ok {
+			return
+		}
+		e.wg.Go(func() {
+			l.tasks.clean(&compaction{mapBytes: compact.MapBytes(o.MapBytes, o.Threads, express)})
+			c.mu.Lock()
+			c.queue.Done(express)
+			c.mu.Unlock()
+			e.maintenance.signal()
+		})
+	}
+}
+
+// clean runs one round. If the maintenance lock is held, the log is checked again on release.
+func (x *pendingTasks) clean(c *compaction) {
+	if !x.l.locks.tryLock(core.MaintenanceLock, taskMaintain) {
+		return
+	}
+	now := maintenanceLock{x.l}
+	defer now.unlock()
+	now.reportCompaction(now.compact(c))
+}
+
+// compaction is the memory of one round, which is released with it. Package logdir describes how compacted files replace
+// the originals.
+type compaction struct {
+	mapBytes int // 0: the default
+	cleaner  *compact.Cleaner
+	buf      []byte
+	out      []byte
+}
+
+// plannedRound is a round of compaction. It holds a reference to each segment of list.
+type plannedRound struct {
+	compact.Plan
+	list  []*logSegment
+	segs  []compact.Segment
+	nowMs int64 // by SteadyTime
+	lagMs int64 // how far that is behind LatestTime; new delete horizons add it
+}
+
+// planRound returns the round that is due, or nil, and updates the backlog. The caller must release the round's list.
+func (x maintenanceLock) planRound() (*plannedRound, error) {
+	l, o := x.l, x.l.opts()
+	if !o.Compact || l.locks.closed() {
+		x.setBacklog(0)
+		return nil, nil
+	}
+	steady := l.e.vol.SteadyTime()
+	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
+	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(),
+		MaxLagMs: o.MaxCompactionLag.Milliseconds()}
+	cleaned, stable := x.bounds()
+	if o.MaxCompactionLag > 0 {
+		if err := readOldestTimes(list, segs, cleaned); err != nil {
+			release(list)
+			return nil, err
+		}
+	}
+	plan, due := compact.Choose(segs, cleaned, stable, policy, steady.UnixMilli())
+	if !due {
+		release(list)
+		x.setBacklog(0)
+		return nil, nil
+	}
+	x.setBacklog(plan.DirtyBytes)
+	return &plannedRound{plan, list, segs, steady.UnixMilli(), max(l.e.vol.LatestTime().Sub(steady).Milliseconds(), 0)}, nil
+}
+
+// compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
+func (x maintenanceLock) compact(c *compaction) error {
+	l, o := x.l, x.l.opts()
+	r, err := x.planRound()
+	if r == nil {
+		return err
+	}
+	defer release(r.list)
+	plan, list, segs, now := r.Plan, r.list, r.segs, r.nowMs
+	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in Replica.skip
+		return err
+	}
+	// The checkpoint records that the log may have offset gaps, and makes everything below the active segment durable.
+	l.mu.Lock()
+	l.ckpt.compacted = true
+	// the last snapshot may end in a segment that is about to be replaced
+	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, overdueSnapshotBytes)
+	l.mu.Unlock()
+	if err := l.e.checkpoints.awaitLog(l); err != nil {
+		return err
+	}
+	if l.replica.replicated { // or after a crash it might truncate the records that have replaced committed ones
+		if err := l.e.watermarks.write(); err != nil {
+			return err
+		}
+	}
+	if c.cleaner, err = compact.New(compact.Options{MapBytes: c.mapBytes}); err != nil {
+		return err
+	}
+	err = c.cleaner.Begin(compact.Round{
+		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds() + r.lagMs,
+		KeepEmpty: x.keepsProducer, Tracked: x.tracksProducer, Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: x.keepsDeletes(),
+	})
+	if err == nil {
+		err = x.mapKeys(c, list, plan)
+	}
+	if err == nil {
+		err = l.raiseErased(ErasedOffsets{Compacted: c.cleaner.Mapped()})
+	}
+	if err != nil {
+		return err
+	}
+	for _, g := range compact.Group(segs, c.cleaner.Mapped(), o.SegmentBytes) {
+		i := slices.IndexFunc(list, func(p *logSegment) bool { return p.seg.Base == g[0].Base })
+		if err := x.cleanGroup(c, list[i:i+len(g)]); err != nil {
+			return err
+		}
+		// Until the new segment has a seal, recovery cannot tell the gap at its end from lost records.
+		x.seal()
+	}
+	l.mu.Lock()
+	l.ckpt.cleaned = c.cleaner.Mapped()
+	l.mu.Unlock()
+	x.setBacklog(0)
+	if mapped := c.cleaner.Mapped(); mapped > plan.Start && mapped < plan.End {
+		l.e.o.Logger.Info("the cleaner's key map is full, so the log takes several rounds; more memory for it saves CPU and I/O",
+			"log", l.name, "keys", c.cleaner.Keys(), "map_bytes", c.mapBytes)
+		l.tasks.request(taskMaintain)
+	}
+	l.e.count.compactions.Add(1)
+	l.e.checkpoints.due.Store(true)
+	return nil
+}
+
+// cleanable acquires and returns the segments, with their descriptions for package compact. Unsealed segments count as
+// active, and so does the one that checkpoints refer to. That is the last nonempty one, unless it is sealed.
+// Then the checkpoint that begins a round refers to its successor.
+func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list []*logSegment, segs []compact.Segment) {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := 0
+	for i, p := range l.segments.list {
+		if p.seg.Size() > 0 {
+			last = i
+		}
+	}
+	if all := l.segments.list; last+1 < len(all) && all[last].seg.Sealed() {
+		if last++; !all[last].anchor {
+			all[last].anchor, all[last].dirty, l.ckpt.dirDirty = true, true, true // its file must be durable first
+		}
+	}
+	for i, p := range l.segments.list {
+		next := l.core.Written
+		if i+1 < len(l.segments.list) {
+			next = l.segments.list[i+1].seg.Base
+		}
+		p.seg.Acquire()
+		list = append(list, p)
+		newest := now.Add(-p.age(now, elapsed)).UnixMilli()
+		segs = append(segs, compact.Segment{
+			Base: p.seg.Base, Next: next, SizeBytes: p.seg.Size(), OldestMs: newest, NewestMs: newest,
+			Active: i >= last || len(p.corrupt) > 0 || p.seg.Size() > 0 && !p.seg.Sealed(),
+		})
+	}
+	return list, segs
+}
+
+// readOldestTimes sets OldestMs of each dirty segment from its first batch. cleanable fills in only the newest time,
+// which needs no I/O.
+func readOldestTimes(list []*logSegment, segs []compact.Segment, cleaned batch.Offset) error {
+	var head [batch.HeaderSize]byte
+	for i, p := range list {
+		if s := &segs[i]; s.Active || s.Next <= cleaned || s.SizeBytes < batch.HeaderSize {
+			continue
+		}
+		if err := p.readAt(head[:], 0); err != nil {
+			return err
+		}
+		if first := time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()); !first.Before(minTimestamp) {
+			segs[i].OldestMs = min(segs[i].OldestMs, first.UnixMilli())
+		}
+	}
+	return nil
+}
+
+// bounds returns where the last compaction ended, and the first offset that is uncommitted, in an open transaction or
+// not uploaded.
+func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	stable = l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core)))
+	if !l.replica.compactAhead.Load() {
+		stable = l.capUploaded(stable)
+	}
+	return l.ckpt.cleaned, stable
+}
+
+// aborted returns a function that reports whether a transactional batch was aborted.
+func (x maintenanceLock) aborted() func(batch.Batch) bool {
+	return txn.Lookup(slices.Concat(x.abortedEntries()...))
+}
+
+func (x maintenanceLock) abortedEntries() (all [][]txn.Aborted) {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.segments.list {
+		if x := p.seg.Aborted(); x.Len() > 0 {
+			all = append(all, x.Entries())
+		}
+	}
+	return all
+}
+
+func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Producers.Needs(id, last, l.replica.ceiling(&l.core))
+}
+
+func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
+	x.l.mu.Lock()
+	defer x.l.mu.Unlock()
+	_, known := x.l.state.Producers.Epoch(id)
+	return known
+}
+
+// keepsDeletes returns a function that reports whether another copy may still need a batch's tombstones or marker. It
+// looks at the replicas each time: a replica that is added during a long round starts over after each removal.
+func (x maintenanceLock) keepsDeletes() func(batch.Batch) bool {
+	replica, notUploaded := &x.l.replica, x.l.notUploaded()
+	return func(b batch.Batch) bool {
+		record, _ := replicaOf(x.l).Erased()
+		return replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.everywhere.Load())) || notUploaded(b)
+	}
+}
+
+// mapKeys adds the keys of [plan.Start, plan.End) to the cleaner's offset map.
+func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact.Plan) error {
+	for i, p := range list {
+		if i+1 < len(list) && list[i+1].seg.Base <= plan.Start {
+			continue
+		}
+		more := true
+		err := c.batches(p, x.limiter(pace.Compaction), func(b batch.Batch) (bool, error) {
+			var err error
+			if more, err = c.cleaner.Map(b); errors.Is(err, compact.ErrUnreadable) {
+				err = nil // the batch is kept unchanged
+			}
+			return more, err
+		})
+		if err != nil || !more {
+			return x.checkCorrupt(p, err)
+		}
+	}
+	return nil
+}
+
+// checkCorrupt quarantines the segment if err reports an invalid batch that its checksums did not reveal.
+func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
+	if !errors.Is(err, ErrCorrupt) && (errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt)) {
+		p.quarantineAll(err)
+		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, x.l.name)
+	}
+	return err
+}
+
+// scanAhead is how many bytes of a segment are read at once.
+const scanAhead = 1 << 20
+
+// batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
+// the call.
+func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
+	size := p.seg.Size()              // constant, since the segment is sealed
+	in := p.scan(p.sums(), cold.Keep) // a round reads twice
+	defer in.close()
+	for pos, need := int64(0), int64(0); pos < size; {
+		if need > size-pos {
+			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
+		}
+		n := min(max(scanAhead, need), size-pos)
+		if err := limit(int(n)); err != nil {
+			return err
+		}
+		var err error
+		if c.buf, err = in.appendTo(c.buf[:0], pos, pos+n); err != nil {
+			p.quarantineError(err)
+			return asCorrupt(err)
+		}
+		used, more, err := eachBatch(c.buf, f)
+		if err != nil || !more {
+			return err
+		}
+		need = batch.HeaderSize
+		if pos += used; int64(len(c.buf))-used >= batch.HeaderSize {
+			if need, err = batch.SizeOf(c.buf[used:]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachBatch calls f with the complete batches at the start of buf, and returns their total size.
+func eachBatch(buf []byte, f func(batch.Batch) (bool, error)) (used int64, more bool, err error) {
+	for int64(len(buf))-used >= batch.HeaderSize {
+		size, err := batch.SizeOf(buf[used:])
+		if err != nil {
+			return used, false, err
+		}
+		if size > int64(len(buf))-used {
+			break
+		}
+		b, err := batch.First(buf[used : used+size])
+		if err != nil {
+			return used, false, err
+		}
+		if more, err := f(b); err != nil || !more {
+			return used, false, err
+		}
+		used += size
+	}
+	return used, true, nil
+}
+
+// cleanGroup compacts a group of adjacent segments into one.
+func (x maintenanceLock) cleanGroup(c *compaction, group []*logSegment) error {
+	l := x.l
+	if !l.segments.has(group[0]) {
+		return x.trimmed(group)
+	}
+	w, err := x.writeCleaned(c, group)
+	if err != nil {
+		return err
+	}
+	l.e.count.cleanedIn.Add(w.stats.Bytes)
+	l.e.count.cleanedOut.Add(w.stats.KeptBytes)
+	l.e.count.recordsCleaned.Add(w.stats.Records - w.stats.KeptRecords)
+	if len(group) == 1 && w.size == group[0].seg.Size() && w.stats.Rewritten == 0 {
+		return l.dir.DropCleaned(group[0].seg.Base) // nothing to gain
+	}
+	if err := l.raiseErased(ErasedOffsets{Deletes: w.stats.DeletesEnd, Producers: w.stats.ExpiredEnd}); err != nil {
+		return errors.Join(err, l.dir.DropCleaned(group[0].seg.Base))
+	}
+	return x.swap(group, &w)
+}
+
+// trimmed handles a group whose first segment was trimmed away, or whose log is closed. It returns errInterrupted
+// unless the whole group was trimmed: if the round continued, the remainder would count as clean, and later tombstones
+// and markers would be removed.
+func (x maintenanceLock) trimmed(group []*logSegment) error {
+	if x.l.locks.closed() || x.l.segments.has(group[len(group)-1]) {
+		return errInterrupted
+	}
+	return nil
+}
+
+// cleaned describes the compacted file that replaces a group.
+type cleaned struct {
+	stats   compact.Stats
+	size    int64
+	pieces  []int64        // end position of each write
+	markers []batch.Offset // transaction markers that were removed
+}
+
+func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cleaned, err error) {
+	l := x.l
+	f, err := l.dir.CreateCleaned(group[0].seg.Base)
+	if err != nil {
+		return w, err
+	}
+	flush := func() error {
+		if len(c.out) == 0 {
+			return nil
+		}
+		if err := x.limiter(pace.Compaction)(len(c.out)); err != nil {
+			return err
+		}
+		if err := l.e.vol.CheckSpace(int64(len(c.out)), l.opts().reclaimUse()); err != nil { // only what is kept must fit
+			return err
+		}
+		err := disk.WriteVecUncached(f, [][]byte{c.out}, w.size)
+		w.size += int64(len(c.out))
+		w.pieces = append(w.pieces, w.size)
+		c.out = c.out[:0]
+		return err
+	}
+	c.out = c.out[:0]
+	for _, p := range group {
+		if err != nil {
+			break
+		}
+		err = x.checkCorrupt(p, c.batches(p, x.limiter(pace.Compaction), func(b batch.Batch) (bool, error) {
+			out, st, err := c.cleaner.Clean(c.out, b)
+			if errors.Is(err, compact.ErrUnreadable) {
+				err = nil // the batch was copied unchanged
+			}
+			c.out = out
+			w.stats.Add(st)
+			if st.Markers > 0 {
+				w.markers = append(w.markers, b.BaseOffset())
+			}
+			if err == nil && len(c.out) >= scanAhead {
+				err = flush()
+			}
+			return true, err
+		}))
+	}
+	if err == nil {
+		err = flush()
+	}
+	if err == nil {
+		if _, written, dated := group[len(group)-1].seg.Times(); dated == nil {
+			// otherwise records without timestamps look newer after a restart, and are kept longer
+			_ = disk.SetModified(f, written)
+		}
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = l.dir.DropCleaned(group[0].seg.Base) // it may hold part of the reserve; the next attempt or start tries again
+	}
+	return w, err
+}
+
+// swap replaces a group with its compacted file.
+func (x maintenanceLock) swap(group []*logSegment, w *cleaned) error {
+	l := x.l
+	p, err := x.openCleaned(group, w)
+	if err != nil {
+		return err
+	}
+	t, err := x.lockSegmentList()
+	if err != nil {
+		return errors.Join(err, p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base))
+	}
+	defer t.unlock()
+	// trimmed away: the compacted file's new name may belong to a file that is about to be deleted
+	if !l.segments.has(group[0]) {
+		return cmp.Or(errors.Join(p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base)), x.trimmed(group))
+	}
+	var behind []batch.Offset
+	for _, old := range group[1:] {
+		behind = append(behind, old.seg.Base)
+	}
+	if counts, err := l.dir.Swap(l.e.vol, group[0].seg.Base, behind, l.locks.closed); err != nil {
+		l.mu.Lock()
+		l.segments.frozen = counts
+		l.mu.Unlock()
+		return errors.Join(err, p.seg.Release())
+	}
+	return t.replace(group, p)
+}
+
+// openCleaned opens a group's compacted file before the swap, so that running out of file descriptors cannot fail the
+// swap halfway.
+func (x maintenanceLock) openCleaned(group []*logSegment, w *cleaned) (*logSegment, error) {
+	l := x.l
+	fresh, err := l.dir.OpenCleaned(group[0].seg.Base, l.opts().IndexIntervalBytes)
+	if err != nil {
+		return nil, err
+	}
+	p, limit := newLogSegment(l, fresh), x.limiter(pace.Seal)
+	for _, end := range w.pieces {
+		if err = limit(0); err == nil {
+			_, err = fresh.Scan(end, p.noteLast)
+		}
+		if err != nil {
+			return nil, errors.Join(err, fresh.Release())
+		}
+	}
+	fresh.SetAllocated(w.size)
+	for _, old := range group { // sealed, so their entries are constant
+		for _, a := range old.seg.Aborted().Entries() {
+			if _, gone := slices.BinarySearch(w.markers, a.Last); !gone {
+				fresh.Aborted().Add(a)
+			}
+		}
+	}
+	return p, nil
+}
+
+// replace puts a swapped segment into the segment list, which cannot have changed since the lock was taken.
+func (t segmentListLock) replace(group []*logSegment, p *logSegment) error {
+	l := t.l
+	l.mu.Lock()
+	i := slices.Index(l.segments.list, group[0])
+	p.touched = group[len(group)-1].touched
+	l.ckpt.sinceSnapshot++ // until it is sealed, only a snapshot records its aborted transactions
+	l.segments.list = slices.Replace(slices.Clone(l.segments.list), i, i+len(group), p)
+	l.recent.Clear()
+	l.mu.Unlock()
+	for _, old := range group[1:] {
+		l.ckpt.retire(old.seg)
+	}
+	return group[0].seg.Release() // the swap took its name, so the file disappears with the last reader
+}

@@ -1,0 +1,374 @@
+package engine
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/engine/internal/volume"
+)
+
+// pending is a batch in the write-behind queue: durable in the commit log (or accepted, in an unlogged log), but not
+// yet written to its segment.
+type pending struct {
+	b       batch.Batch
+	segment *logSegment
+	own     Owner      // of b; may be nil
+	at      commit.LSN // of its frame
+}
+
+// writeBehind tracks the logs with pending batches, and decides when the segment writer writes each. Waiting makes the
+// writes larger. It is safe, since the commit log has the batches, and only memory limits it.
+// Lock order: writeBehind.mu is a leaf.
+type writeBehind struct {
+	soft, hard int64 // bytes above which logs are written, and above which commits wait
+	began      time.Time
+
+	mu      lock.Mutex
+	space   sync.Cond // signaled when bytes falls to hard, and on stop
+	bytes   int64     // of all logs
+	queued  logQueue  // logs with pending batches
+	urgent  []*Log    // logs that have enough for one write, or borrowed batches
+	timed   bool      // the segment writer's timer is running
+	stopped bool      // the segment writer has exited
+
+	wake chan struct{}
+	busy atomic.Int64 // nanoseconds that the segment writer has spent writing
+}
+
+// backlog is a log's entry in writeBehind, whose lock guards it.
+type backlog struct {
+	bytes          int64         // negative while a portion is written but not yet added
+	queued, urgent bool          // whether the log is in each queue
+	since          time.Duration // when it was queued
+	prev, next     *Log          // in that queue
+}
+
+// newWriteBehind sets the soft limit to a quarter of the cache. A cache chunk is freed only when every log that uses it
+// is written, and by then as much again has arrived.
+func newWriteBehind(cacheBytes int64) *writeBehind {
+	q := &writeBehind{soft: max(cacheBytes/4, minWriteBehindBytes), began: time.Now(), wake: make(chan struct{}, 1)}
+	q.hard = 2 * q.soft
+	q.space.L = &q.mu
+	return q
+}
+
+func (q *writeBehind) now() time.Duration { return time.Since(q.began) }
+
+// logQueue is a list of logs, linked through their backlogs. The log that has waited longest is first.
+type logQueue struct {
+	first, last *Log
+	len         int
+}
+
+func (q *logQueue) push(l *Log, now time.Duration) {
+	b := &l.backlog
+	b.queued, b.since, b.prev = true, now, q.last
+	if q.last == nil {
+		q.first = l
+	} else {
+		q.last.backlog.next = l
+	}
+	q.last = l
+	q.len++
+}
+
+func (q *logQueue) remove(l *Log) {
+	b := &l.backlog
+	if b.prev == nil {
+		q.first = b.next
+	} else {
+		b.prev.backlog.next = b.next
+	}
+	if b.next == nil {
+		q.last = b.prev
+	} else {
+		b.next.backlog.prev = b.prev
+	}
+	b.queued, b.prev, b.next = false, nil, nil
+	q.len--
+}
+
+// add records a group's portions, and reports whether the segment writer must wake to write or to start its timer.
+func (q *writeBehind) add(portions []portion) (due bool) {
+	now := q.now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	enough := int64(writeBytes)
+	if q.crowded() {
+		enough = writeBackPiece
+	}
+	for i := range portions {
+		g := &portions[i]
+		if g.placed {
+			continue
+		}
+		b := &g.log.backlog
+		q.bytes += g.bytes
+		b.bytes += g.bytes
+		if !b.queued && b.bytes > 0 {
+			q.queued.push(g.log, now)
+		}
+		if !b.urgent && (b.bytes >= enough || g.borrows) {
+			b.urgent = true
+			q.urgent = append(q.urgent, g.log)
+		}
+	}
+	return len(q.urgent) > 0 || q.bytes > q.soft || !q.timed && q.queued.len > 0
+}
+
+// signal wakes the segment writer.
+func (q *writeBehind) signal() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// release subtracts n bytes from a log's backlog. With any left, the log goes to the end of the queue.
+func (q *writeBehind) release(l *Log, n int64) {
+	q.mu.Lock()
+	l.backlog.bytes -= n
+	q.bytes -= n
+	if l.backlog.queued {
+		q.queued.remove(l)
+	}
+	if l.backlog.bytes > 0 {
+		q.queued.push(l, q.now())
+	}
+	fits := q.bytes <= q.hard
+	q.mu.Unlock()
+	if fits {
+		q.space.Broadcast()
+	}
+}
+
+// throttle waits while the queue exceeds its hard limit.
+func (q *writeBehind) throttle() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.bytes > q.hard && !q.stopped {
+		q.space.Wait()
+	}
+}
+
+// next returns a log to write. If none is due, it returns how long the segment writer may sleep, or 0 if it needs no
+// timer: add then reports the next log.
+func (q *writeBehind) next(now time.Duration) (l *Log, sleep time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.urgent) > 0 {
+		l = q.urgent[0]
+		l.backlog.urgent, q.urgent = false, slices.Delete(q.urgent, 0, 1)
+		return l, 0
+	}
+	l = q.queued.first
+	q.timed = l != nil
+	if l == nil {
+		return nil, 0
+	}
+	if left := l.backlog.since + maxWriteDelay - now; left > 0 && q.bytes <= q.soft {
+		return nil, max(left, writeDelaySlack)
+	}
+	return l, 0
+}
+
+// crowded reports whether so many logs are pending that each should wait for a whole piece. The caller holds mu.
+func (q *writeBehind) crowded() bool { return q.queued.len >= manyLogs }
+
+// holdsBurst reports whether writing all that has been pending since a given time would be a burst.
+func (q *writeBehind) holdsBurst(since time.Duration) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.crowded() && q.queued.first.backlog.since < since
+}
+
+// stop releases all current and future waiters.
+func (q *writeBehind) stop() {
+	q.mu.Lock()
+	q.stopped = true
+	q.mu.Unlock()
+	q.space.Broadcast()
+}
+
+// run is the segment writer. It writes pending batches until the engine stops or the disk fails.
+func (q *writeBehind) run(vol *volume.Volume) {
+	defer q.stop()
+	var tick <-chan time.Time // nil while no log waits, so that an idle engine does not wake up
+	for {
+		now := q.now()
+		l, sleep := q.next(now)
+		if l != nil {
+			err := l.writeOut() // after an error, the log stays queued
+			q.busy.Add(int64(q.now() - now))
+			if fault.Transient(err) && vol.Backoff() || err == nil {
+				continue
+			}
+			return
+		}
+		if tick == nil && sleep > 0 {
+			tick = time.After(sleep)
+		}
+		select {
+		case <-q.wake:
+		case <-tick:
+			tick = nil
+		case <-vol.Stopped():
+			return
+		case <-vol.Failed():
+			return
+		}
+	}
+}
+
+// writeBackLock is a held core.WriteBackLock: the right to write a log's pending batches to its segments.
+type writeBackLock struct{ l *Log }
+
+// lockWriteBack waits for the write-back lock, even if the log is dropped. The caller holds mu.
+func (x *opLocks) lockWriteBack() writeBackLock {
+	l := x.l
+	for !l.core.TryLock(core.WriteBackLock) {
+		l.changed.Wait()
+	}
+	return writeBackLock{l}
+}
+
+func (w writeBackLock) unlock() { w.l.locks.unlock(core.WriteBackLock) }
+
+// writeOut writes the batches that were pending at the call to the log's segments, in the page cache, and makes them
+// readable there. Any goroutine may call it, without the log's lock. Errors come from Volume.Classify. After an error
+// the batches stay readable in memory, and if the error was transient, the next call writes them.
+func (l *Log) writeOut() error { return l.writeOutBelow(math.MaxUint64) }
+
+// writeOutBelow is writeOut for the batches whose frames lie below an LSN.
+func (l *Log) writeOutBelow(end commit.LSN) error {
+	l.mu.Lock()
+	w := l.locks.lockWriteBack()
+	n := len(l.unwritten)
+	for n > 0 && l.unwritten[n-1].at >= end {
+		n--
+	}
+	batches, err := l.unwritten[:n], error(nil)
+	if len(batches) > 0 {
+		err = l.e.Err()
+	}
+	if len(batches) == 0 || err != nil {
+		l.core.Unlock(core.WriteBackLock)
+		l.changed.Broadcast()
+		l.mu.Unlock()
+		return err
+	}
+	later := l.unwritten[n:]
+	l.unwritten = append(l.spare[:0], later...)
+	clear(later)
+	l.mu.Unlock()
+	defer w.unlock()
+	return w.write(batches)
+}
+
+// write writes pending batches, and requeues the rest after an error.
+func (w writeBackLock) write(batches []pending) error {
+	l := w.l
+	for n := 0; n < len(batches); {
+		end := n + 1
+		for end < len(batches) && batches[end].segment == batches[n].segment {
+			end++
+		}
+		if err := w.writeRun(batches[n].segment, batches[n:end]); err != nil {
+			l.mu.Lock()
+			l.unwritten = append(batches[n:len(batches):len(batches)], l.unwritten...)
+			l.mu.Unlock()
+			return l.e.vol.Classify(err)
+		}
+		n = end
+	}
+	clear(batches)
+	l.spare = batches[:0]
+	return nil
+}
+
+var runs = sync.Pool{New: func() any { return new([][]byte) }}
+
+// writeRun writes consecutive batches of one segment in one call, and makes them readable there.
+func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
+	l := w.l
+	pool := runs.Get().(*[][]byte)
+	bufs, size := (*pool)[:0], int64(0)
+	for i := range run {
+		bufs = append(bufs, run[i].b)
+		size += int64(len(run[i].b))
+	}
+	err := p.seg.Write(bufs, p.seg.Size()) // only the holder of this lock changes the size
+	clear(bufs)
+	*pool = bufs[:0]
+	runs.Put(pool)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	previous := p.touched
+	w.wrote(p, run, p.seg.Append)
+	l.behind -= size
+	p.dirty = true
+	p.noteDirty(p.touched - previous)
+	l.mu.Unlock()
+	for i := range run {
+		if run[i].own != nil {
+			run[i].own.Release()
+		}
+	}
+	l.e.writeBehind.release(l, size)
+	return nil
+}
+
+// wrote calls add to make batches readable in their segment, and completes a snapshot draft that ends at one of them.
+// The caller holds the log's lock.
+func (w writeBackLock) wrote(p *logSegment, run []pending, add func(h batch.Batch, size int64)) {
+	l := w.l
+	for i := range run {
+		b := run[i].b
+		add(b, int64(len(b)))
+		l.ckpt.sinceSnapshot += int64(len(b))
+		next := b.NextOffset()
+		drafted := next == l.ckpt.draft.at
+		if i < len(run)-1 && !drafted {
+			continue
+		}
+		p.noteLast(b)
+		l.core.Flush(max(l.core.Flushed, next)) // a log that is not Fsync counts as flushed here
+		l.core.Write(next)
+		if drafted {
+			l.ckpt.completed = completedSnapshot{next, p.snapshot(l.ckpt.draft.producers)}
+			l.tasks.requestLocked(taskSnapshot)
+		}
+	}
+	p.touched = l.e.vol.Elapsed()
+	l.ckpt.lsn = max(l.ckpt.lsn, run[len(run)-1].at)
+	for i, q := range l.segments.list[:len(l.segments.list)-1] {
+		if q == p && l.core.Written == l.segments.list[i+1].seg.Base { // the rolled segment is fully written
+			l.tasks.requestLocked(taskMaintain)
+		}
+	}
+}
+
+// discard releases pending batches that will never be written. The log is closed, and the caller holds its lock.
+func (w writeBackLock) discard() {
+	l, bytes := w.l, int64(0)
+	for i := range l.unwritten {
+		b := l.unwritten[i].b
+		bytes += int64(len(b))
+		l.core.Flush(max(l.core.Flushed, b.NextOffset())) // still reported to the observer
+		if own := l.unwritten[i].own; own != nil {
+			own.Release()
+		}
+	}
+	l.unwritten, l.spare, l.behind = nil, nil, 0
+	l.e.writeBehind.release(l, bytes)
+}
