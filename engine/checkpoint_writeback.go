@@ -50,7 +50,7 @@ func (p *logSegment) noteDirty(pause time.Duration) {
 func (p *logSegment) writeBackLater() {
 	if e := p.log.e; !p.writingBack && p.hasPiece() {
 		e.pacer.AddBacklog(pace.WriteBack, writeBackPiece)
-		p.writingBack = e.writeBack.do(p.writeBackOnce)
+		p.writingBack = e.writeBack.Do(p.writeBackOnce)
 	}
 }
 

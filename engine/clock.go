@@ -1,15 +1,8 @@
 package engine
 
 import (
-	"errors"
-	"io/fs"
-	"path"
 	"time"
 
-	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/commit"
-	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/internal/steady"
 )
 
@@ -57,100 +50,3 @@ func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
 // ConfirmTime says that it is no earlier than reached, by the word of other machines or an operator. A forward jump
 // is accepted at once up to that time.
 func (e *Engine) ConfirmTime(reached time.Time) { e.vol.ConfirmTime(reached) }
-
-// clockKeeper carries the state of SteadyTime from one run to the next, and logs its changes. It belongs to Open, then
-// to the housekeeper, and then to Close.
-type clockKeeper struct {
-	e     *Engine
-	saved time.Time     // the time that the next run would resume from
-	jump  time.Duration // at the last call of watch
-	wait  time.Duration // likewise
-}
-
-func (k *clockKeeper) file() string { return path.Join(k.e.o.Dir, logdir.ClockFile) }
-
-// load resumes the clock of the last run. It must precede recovery's checkpoint, because the time of the last checkpoint
-// stands in for a missing file.
-func (k *clockKeeper) load() error {
-	e := k.e
-	b, err := disk.ReadFile(e.o.FS, k.file(), steady.MaxStateBytes)
-	last, found := steady.ParseState(b)
-	if !found {
-		if !errors.Is(err, fs.ErrNotExist) {
-			e.o.Logger.Warn("cannot read the time of the last run; using the time of the last checkpoint", "file", k.file(), "err", err)
-		}
-		last = steady.State{Time: k.lastCheckpoint()}
-	}
-	e.vol.ResumeClock(last)
-	state, jump := e.vol.Clock()
-	k.saved, k.jump, k.wait = last.Time, jump, state.Wait
-	switch attrs := append(jumpAttrs(jump, state), "last_run", last.Time); {
-	case jump == 0:
-		return nil
-	case jump < 0:
-		e.o.Logger.Warn("the wall clock is behind the time of the last run; check it", attrs...)
-	case jump > 24*time.Hour:
-		e.o.Logger.Warn("the wall clock is far ahead of the last run; if it is wrong, correct it before the wait ends, "+
-			"or retention deletes records early; if it is right, `streambus cluster confirm-time` ends the wait", attrs...)
-	default:
-		e.o.Logger.Info("retention counts the downtime after a wait, in case the wall clock is wrong; "+
-			"`streambus cluster confirm-time` ends the wait", attrs...)
-	}
-	if found && jump > 0 { // a jump back is stored before anything is dated by it
-		return nil
-	}
-	return k.write(state)
-}
-
-// lastCheckpoint returns when the checkpoint was written, or the current time if that is unknown.
-func (k *clockKeeper) lastCheckpoint() time.Time {
-	if f, err := k.e.o.FS.Open(path.Join(k.e.o.Dir, logdir.CheckpointFile)); err == nil {
-		defer func() { _ = f.Close() }() // read-only
-		if _, modified, err := disk.Times(f); err == nil {
-			return modified.Round(0)
-		}
-	}
-	return k.e.vol.SteadyTime()
-}
-
-// save writes the state, unless the next run would trust the time since the last write anyway.
-func (k *clockKeeper) save() error {
-	if state, _ := k.e.vol.Clock(); state.Time.Sub(k.saved).Abs() > k.e.o.MaxClockJump/2 {
-		return k.write(state)
-	}
-	return nil
-}
-
-// write ignores a shortage: an older state only delays retention. Error: ErrFailed.
-func (k *clockKeeper) write(state steady.State) error {
-	e := k.e
-	err := e.Err()
-	if err == nil {
-		err = e.vol.Classify(commit.ReplaceFile(e.o.FS, k.file(), state.Encode()))
-	}
-	if err == nil {
-		k.saved = state.Time
-	} else if !fault.Transient(err) {
-		return err
-	}
-	return nil
-}
-
-// watch logs when retention begins or ceases to distrust the wall clock, and when the wait for another jump begins.
-func (k *clockKeeper) watch() {
-	state, jump := k.e.vol.Clock()
-	switch margin := k.e.o.MaxClockJump; {
-	case jump == 0 && k.jump != 0:
-		k.e.o.Logger.Info("retention follows the wall clock again")
-	case jump > max(k.jump, 0)+margin, jump < min(k.jump, 0)-margin:
-		k.e.o.Logger.Warn("the wall clock has jumped; until the wait ends, only what has expired by both the old and the new time is deleted",
-			jumpAttrs(jump, state)...)
-	case jump > 0 && state.Wait > k.wait:
-		k.e.o.Logger.Info("retention has accepted a jump or downtime, and waits for those that came after it", jumpAttrs(jump, state)...)
-	}
-	k.jump, k.wait = jump, state.Wait
-}
-
-func jumpAttrs(jump time.Duration, s steady.State) []any {
-	return []any{"by", jump.Round(time.Second), "wait", s.Wait.Round(time.Second), "then_accepts", s.Jump.Round(time.Second)}
-}

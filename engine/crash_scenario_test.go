@@ -327,10 +327,7 @@ func TestScenarioClosedAnywhere(t *testing.T) {
 
 // closing reports whether Close has begun: the log is closed, or Close is waiting for an OpenLog or Drop.
 func closing(e *Engine, l *Log) bool {
-	e.names.mu.Lock()
-	waits := e.names.all && len(e.names.busy) > 0
-	e.names.mu.Unlock()
-	return waits || l.locks.closed()
+	return e.names.LockAllWaits() || l.locks.closed()
 }
 
 // Any failed sync is final, because the next sync of the same file or directory may falsely succeed.

@@ -261,7 +261,7 @@ func (l *Log) PaceUpload(ctx context.Context, n int) error {
 // lock.
 func (e *Engine) deleteLater(n int64, work func()) bool {
 	e.pacer.AddBacklog(pace.Delete, n)
-	return e.deletions.do(func() {
+	return e.deletions.Do(func() {
 		work()
 		e.pacer.AddBacklog(pace.Delete, -n)
 	})

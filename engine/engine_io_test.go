@@ -253,7 +253,7 @@ func TestAPieceIsChargedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPacedLog(t, disk.NewMem(), LogOptions{})
 		resume := make(chan struct{})
-		p.e.writeBack.do(func() { <-resume })
+		p.e.writeBack.Do(func() { <-resume })
 		p.fill(1e6, 0)
 		must(t, p.e.checkpoints.await())
 		before := p.e.Stats().Background[pace.WriteBack].Bytes

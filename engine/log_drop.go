@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/work"
 	"github.com/streambus/streambus/internal/enginectl"
 )
 
@@ -55,8 +56,8 @@ func (x *segmentList) all() (segments []*segment.Segment) {
 }
 
 func (e *Engine) drop(name, keep string) error {
-	e.names.lock(name)
-	defer e.names.unlock(name)
+	e.names.Lock(name)
+	defer e.names.Unlock(name)
 	if err := e.Err(); err != nil {
 		return err
 	}
@@ -145,12 +146,12 @@ func (x *opLocks) revoke() {
 // drops finishes the deletion of dropped logs.
 type drops struct {
 	e      *Engine
-	moving *coalescer
+	moving *work.Coalescer
 }
 
 // finish renames the idle directories of dropped logs and starts deleting their files. It may be retried after an
 // error.
-func (x *drops) finish() error { return x.moving.exclusive(x.move) }
+func (x *drops) finish() error { return x.moving.Exclusive(x.move) }
 
 func (x *drops) move() error {
 	e := x.e

@@ -65,9 +65,9 @@ func (x *opener) loadOrCreate() (*Log, error) {
 	l := newLog(x.e, x.s, x.o)
 	load := loader{l: l, s: x.s}
 	if exists {
-		err = x.e.names.withDiskSlot(load.loadExisting)
+		err = x.e.names.WithDiskSlot(load.loadExisting)
 	} else {
-		err = x.e.names.withDiskSlot(load.loadNew)
+		err = x.e.names.WithDiskSlot(load.loadNew)
 	}
 	if exists && disk.IsUnreadable(err) && !disk.SyncFailed(err) && !errors.Is(err, ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -78,7 +78,7 @@ func (x *opener) loadOrCreate() (*Log, error) {
 	// new producers age from now, whatever their record timestamps
 	l.state.Producers.SetTime(x.e.producers.setClock(x.e.vol.Elapsed()))
 	x.e.watermarks.restore(l)
-	if err := x.e.names.withDiskSlot(func() error { return l.loadErased(exists) }); err != nil {
+	if err := x.e.names.WithDiskSlot(func() error { return l.loadErased(exists) }); err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
 	}
 	return l, nil
@@ -118,7 +118,7 @@ func (x *opener) create() error {
 func (x *opener) makeDir() error {
 	e, s := x.e, x.s
 	tmp, to := logdir.New(e.o.FS, e.o.Dir, s.ID), path.Join(e.o.Dir, s.Name)
-	err := e.names.withDiskSlot(func() error {
+	err := e.names.WithDiskSlot(func() error {
 		if err := tmp.Delete(); err != nil { // left by an earlier attempt that ran out of a resource
 			return err
 		}

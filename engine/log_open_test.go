@@ -822,7 +822,7 @@ func TestTruncateIsFollowedByASnapshot(t *testing.T) {
 	awaitSealed(t, l)
 	must(t, l.Truncate(1099))
 	due := false
-	must(t, e.checkpoints.runs.exclusive(func() error { // and not during a checkpoint that was requested earlier
+	must(t, e.checkpoints.runs.Exclusive(func() error { // and not during a checkpoint that was requested earlier
 		due = e.checkpoints.due.Load()
 		return nil
 	}))

@@ -11,7 +11,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/compact"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
@@ -43,10 +42,10 @@ func (x *pendingTasks) requestLocked(w task) {
 	l := x.l
 	fresh := w &^ x.requested
 	if fresh&taskMaintain != 0 {
-		l.e.maintenance.add(l)
+		l.e.maintenance.Add(maintenanceJob{x})
 	}
 	if fresh&^taskMaintain != 0 && x.requested&^taskMaintain == 0 {
-		l.e.tasks.add(l)
+		l.e.tasks.Add(x)
 	}
 	x.requested |= w
 }
@@ -69,8 +68,8 @@ func (x *pendingTasks) take(of task) task {
 	return w
 }
 
-// run runs all requested tasks except maintenance, which takes long.
-func (x *pendingTasks) run() {
+// Run implements work.Job. It runs all requested tasks except maintenance, which takes long.
+func (x *pendingTasks) Run() {
 	l := x.l
 	w := x.take(^taskMaintain)
 	if w&taskGrow != 0 {
@@ -87,106 +86,25 @@ func (x *pendingTasks) run() {
 	}
 }
 
-// workQueue holds one goroutine's work: logs with pending tasks, each at most once, and functions. Its lock is a leaf.
-type workQueue struct {
-	mu     lock.Mutex
-	logs   []*Log
-	work   []func()
-	closed bool          // accepts no more functions
-	wake   chan struct{} // signals new work
-}
-
-func newWorkQueue() *workQueue { return &workQueue{wake: make(chan struct{}, 1)} }
-
-func (a *workQueue) add(l *Log) {
-	a.mu.Lock()
-	a.logs = append(a.logs, l)
-	a.mu.Unlock()
-	a.signal()
-}
-
-// do queues f. It returns false if the queue is closed.
-func (a *workQueue) do(f func()) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.closed {
-		return false
-	}
-	a.work = append(a.work, f)
-	a.signal()
-	return true
-}
-
-func (a *workQueue) signal() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
-
-// next returns a log or a function, or two nils if the queue is empty.
-func (a *workQueue) next() (l *Log, f func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	switch {
-	case len(a.work) > 0:
-		f, a.work[0] = a.work[0], nil
-		a.work = a.work[1:]
-	case len(a.logs) > 0:
-		l, a.logs[0] = a.logs[0], nil
-		a.logs = a.logs[1:]
-	}
-	return l, f
-}
-
 // errQueueClosed means that the next Open does the remaining work.
 var errQueueClosed = errors.New("the engine is closed")
 
-// close makes later calls of do fail.
-func (a *workQueue) close() {
-	a.mu.Lock()
-	a.closed = true
-	a.mu.Unlock()
-}
+// maintenanceJob is a log's entry in the maintenance queue.
+type maintenanceJob struct{ *pendingTasks }
 
-// run runs queued work until the engine stops.
-func (a *workQueue) run(stopped <-chan struct{}) {
-	for {
-		a.drain()
-		select {
-		case <-a.wake:
-		case <-stopped:
-			a.drain()
-			return
-		}
-	}
-}
-
-// drain runs work until the queue is empty.
-func (a *workQueue) drain() {
-	for {
-		switch l, f := a.next(); {
-		case f != nil:
-			f()
-		case l != nil:
-			l.tasks.run()
-		default:
-			return
-		}
-	}
-}
+// Run implements work.Job.
+func (j maintenanceJob) Run() { j.maintain() }
 
 // runMaintenance is the maintenance goroutine. It seals segments, and starts the compactions that are due.
 func (x *housekeeper) runMaintenance() {
 	e := x.e
 	for {
 		e.cleaners.dispatch(e)
-		if l, _ := e.maintenance.next(); l != nil {
-			l.tasks.maintain()
+		if e.maintenance.RunNext() {
 			continue
 		}
 		select {
-		case <-e.maintenance.wake:
+		case <-e.maintenance.Signaled():
 		case <-e.vol.Stopped():
 			return
 		case <-e.vol.Failed():

@@ -95,7 +95,7 @@ func TestCloseWhileTruncateWaits(t *testing.T) {
 		var shortage atomic.Bool
 		e, _, _, cut := cutLog(t, mem, &shortage)
 		resume, closed := make(chan struct{}), make(chan error, 1)
-		e.tasks.do(func() { <-resume }) // Close waits for this before its last checkpoint
+		e.tasks.Do(func() { <-resume }) // Close waits for this before its last checkpoint
 		go func() { closed <- e.Close() }()
 		if err := <-cut; err == nil {
 			t.Error("Truncate succeeded, but the bytes are still there")
@@ -170,7 +170,7 @@ func TestRetiredSegmentSparesItsSuccessor(t *testing.T) {
 	}
 	span.Release()
 	swept := make(chan struct{})
-	if !e.tasks.do(func() { close(swept) }) {
+	if !e.tasks.Do(func() { close(swept) }) {
 		t.Fatal("the task queue is closed")
 	}
 	<-swept

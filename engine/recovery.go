@@ -67,7 +67,7 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	if err := e.watermarks.findSuspects(p); err != nil { // first, because Apply removes the evidence
 		return nil, err
 	}
-	if err := e.clock.load(); err != nil { // likewise
+	if err := e.clock.Load(); err != nil { // likewise
 		return nil, err
 	}
 	if err := p.Apply(ctx); err != nil {
@@ -145,8 +145,8 @@ func CheckpointIntact(fsys disk.FS, dir string) (intact bool, why error) {
 // ResetLostLog resets a log whose directory is missing. The log continues empty at its previous end offset, so that
 // committed consumer offsets stay valid. It fails if the directory is not missing, and with the errors of OpenLog.
 func (e *Engine) ResetLostLog(name string) error {
-	e.names.lock(name)
-	defer e.names.unlock(name)
+	e.names.Lock(name)
+	defer e.names.Unlock(name)
 	e.catalog.mu.Lock()
 	s, exists := e.catalog.find(name)
 	corruption := e.catalog.corrupt[s.ID]

@@ -409,8 +409,8 @@ func (e *Engine) MarkDiverged(name string) error {
 	if err := logdir.CheckName(name); err != nil {
 		return err
 	}
-	e.names.lock(name)
-	defer e.names.unlock(name)
+	e.names.Lock(name)
+	defer e.names.Unlock(name)
 	return e.vol.Classify(logdir.In(e.o.FS, e.o.Dir, name).Mark(logdir.DivergedFile))
 }
 

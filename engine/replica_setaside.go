@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/watermark"
+	"github.com/streambus/streambus/engine/internal/work"
 	"github.com/streambus/streambus/internal/enginectl"
 )
 
@@ -253,7 +254,7 @@ func (e engineControl) SettleCopy(dir string, to enginectl.CopyState) {
 // DeleteCopy implements enginectl.Engine.
 func (e engineControl) DeleteCopy(dir string) error {
 	named := func(c *oldCopy) bool { return c.Dir == dir }
-	return e.copies.updates.exclusive(func() error {
+	return e.copies.updates.Exclusive(func() error {
 		found := e.copies.find(named)
 		if len(found) == 0 {
 			return fs.ErrNotExist
@@ -282,7 +283,7 @@ func (e engineControl) DeleteCopy(dir string) error {
 // deleted.
 type copies struct {
 	e       *Engine
-	updates *coalescer // serializes the changes of the files
+	updates *work.Coalescer // serializes the changes of the files
 	mu      lock.Mutex
 	all     []oldCopy
 
@@ -478,7 +479,7 @@ func (x *copies) update(match func(*oldCopy) bool, change func(*oldCopy)) {
 	if len(x.find(match)) == 0 {
 		return
 	}
-	_ = x.updates.exclusive(func() error {
+	_ = x.updates.Exclusive(func() error {
 		var changed []oldCopy
 		x.mu.Lock()
 		for i := range x.all {

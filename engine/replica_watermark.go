@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/watermark"
+	"github.com/streambus/streambus/engine/internal/work"
 )
 
 // HighWatermark implements replicalog.Log.
@@ -25,7 +26,7 @@ func (r replicaControl) HighWatermark() batch.Offset { return batch.Offset(r.l.r
 type watermarks struct {
 	e       *Engine
 	loaded  map[uint64]watermark.Entry // by log id; read-only after load
-	writes  *coalescer
+	writes  *work.Coalescer
 	written []watermark.Entry // the file's content; owned by the write in progress
 
 	suspects suspects
@@ -88,7 +89,7 @@ func (w *watermarks) run() {
 }
 
 // write replaces the file if a high watermark has moved. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
-func (w *watermarks) write() error { return w.writes.do(w.replace) }
+func (w *watermarks) write() error { return w.writes.Do(w.replace) }
 
 func (w *watermarks) replace() error {
 	entries := w.collect()

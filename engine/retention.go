@@ -39,14 +39,13 @@ func (x *housekeeper) run() {
 				x.expireProducers(elapsed)
 			}
 		case <-e.vol.ClockLags():
-			state, _ := e.vol.Clock()
-			_ = e.clock.write(state) // the volume reports the error
+			_ = e.clock.Save() // the volume reports the error
 		case <-tick.C:
 			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 			e.housekeeper.recountCorruption()
 			e.housekeeper.watchMappings()
-			e.clock.watch()
-			_ = e.clock.save() // the volume reports the error
+			e.clock.LogChanges()
+			_ = e.clock.SaveIfStale() // the volume reports the error
 			e.vol.KeepBallast()
 			e.committer.FitDisk()
 		}

@@ -33,7 +33,7 @@ func (e *Engine) SetCleaner(o CleanerOptions) {
 	o.Threads, o.BytesPerSecond = max(o.Threads, 1), max(o.BytesPerSecond, 1)
 	e.cleaners.options.Store(&o)
 	e.pacer.SetLimit(pace.Compaction, o.BytesPerSecond)
-	e.maintenance.signal()
+	e.maintenance.Signal()
 }
 
 // cleaners runs the compaction rounds that the maintenance goroutine finds due, each in its own goroutine.
@@ -82,7 +82,7 @@ func (c *cleaners) dispatch(e *Engine) {
 			c.mu.Lock()
 			c.queue.Done(express)
 			c.mu.Unlock()
-			e.maintenance.signal()
+			e.maintenance.Signal()
 		})
 	}
 }
