@@ -27,12 +27,15 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorize(acl.Read, acl.Group, req.GroupID); denied != nil {
 		return r.respond(refusedCommit(&req, r.s.codeOf(denied))), nil
 	}
+
 	resp, all := prepareCommit(r, &req)
 	done := partition.NewFuture()
-	// Simple consumers may commit under the group "", as in Kafka.
+
+	// As in Kafka, a consumer that is not a group member may commit under the empty group ID.
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	commit := group.CommitRequest{
 		Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
@@ -42,13 +45,17 @@ func offsetCommit(r *request) (listen.Pending, error) {
 		r.bindCommit(g, commit)
 		err = g.CommitOffsets(commit, done)
 	}
+
 	if err != nil {
 		commitFailed(r.s, resp, err)
 		return r.respond(resp), nil
 	}
+
+	// A commit without a generation does not come from a group member. It may be an offset reset, so it is audited.
 	if req.GenerationID < 0 && len(all) > 0 {
 		r.auditCommit(req.GroupID, all)
 	}
+
 	return r.respondAfterWrite(done, func(err error) wire.Message {
 		if err != nil {
 			commitFailed(r.s, resp, err)
@@ -90,17 +97,20 @@ func prepareCommit(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommi
 		if err == nil {
 			all = slices.Grow(all, min(len(t.Partitions), topic.Partitions))
 		}
+
 		for j, p := range t.Partitions {
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
 			if err != nil {
 				out.Partitions[j].ErrorCode = r.s.codeOf(err)
 				continue
 			}
+
 			c := group.Committed{
 				TopicPartition: group.TopicPartition{Topic: topic.Name, Partition: p.PartitionIndex}, TopicID: topic.ID,
 				Offset: batch.Offset(p.CommittedOffset), Epoch: batch.Epoch(p.CommittedLeaderEpoch), Metadata: deref(p.CommittedMetadata),
 			}
-			if out.Partitions[j].ErrorCode = checkCommit(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
+			out.Partitions[j].ErrorCode = checkCommit(topic, c, maxMetadata)
+			if out.Partitions[j].ErrorCode == wire.CodeNone {
 				all = append(all, c)
 			}
 		}

@@ -16,34 +16,42 @@ func offsetFetch(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.OffsetFetchResponse)
 	repeat := repeated[offsetKey]()
+
+	// Up to version 7, a request names one group.
 	if r.version <= 7 {
 		dedupOffsets(req.GroupID, req.Topics, repeat)
 		var code wire.ErrorCode
 		requested := wire.OffsetFetchRequestGroup{GroupID: req.GroupID, MemberEpoch: -1, Topics: req.Topics}
-		resp.Topics, code = committedBy(r, &requested, req.RequireStable, r.confirmCoordinator([]string{req.GroupID}))
+		resp.Topics, code = fetchGroupOffsets(r, &requested, req.RequireStable, r.confirmCoordinator([]string{req.GroupID}))
 		resp.ErrorCode = code
-		if code != wire.CodeNone && r.version < 2 { // these versions have only per-partition errors
+		// Versions 0 and 1 have no error code for the group, so each partition carries it.
+		if code != wire.CodeNone && r.version < 2 {
 			resp.Topics = refusedOffsets(req.Topics, code)
 		}
 		return r.respond(resp), nil
 	}
+
 	ids := make([]string, len(req.Groups))
 	for i, g := range req.Groups {
 		ids[i] = g.GroupID
 	}
 	confirmed := r.confirmCoordinator(ids)
-	all := map[string]bool{} // list each group's offsets once, so that a small request cannot cause a huge response
+
+	// The response lists all offsets of a group only once, so that a small request cannot cause a huge response.
+	listed := map[string]bool{}
 	for i := range req.Groups {
 		g := &req.Groups[i]
-		if g.Topics == nil && all[g.GroupID] {
+		if g.Topics == nil && listed[g.GroupID] {
 			continue
 		}
-		all[g.GroupID] = all[g.GroupID] || g.Topics == nil
+		listed[g.GroupID] = listed[g.GroupID] || g.Topics == nil
+
 		dedupOffsets(g.GroupID, g.Topics, repeat)
 		out := wire.OffsetFetchResponseGroup{GroupID: g.GroupID}
-		out.Topics, out.ErrorCode = committedBy(r, g, req.RequireStable, confirmed)
+		out.Topics, out.ErrorCode = fetchGroupOffsets(r, g, req.RequireStable, confirmed)
 		resp.Groups = append(resp.Groups, out)
 	}
 	return r.respond(resp), nil
@@ -65,13 +73,14 @@ func dedupOffsets(group string, requested []wire.OffsetFetchRequestTopic, repeat
 	}
 }
 
-// committedBy lists a group's committed offsets for the requested partitions, or all if the topics are nil. An error
-// code applies to the whole group, and comes without topics. A consumer starts from these offsets, so the broker
+// fetchGroupOffsets lists a group's committed offsets for the requested partitions, or all if the topics are nil. An
+// error code applies to the whole group, and comes without topics. A consumer starts from these offsets, so the broker
 // refuses unless it has confirmed that it is the coordinator.
-func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed bool) ([]wire.OffsetFetchResponseTopic, wire.ErrorCode) {
+func fetchGroupOffsets(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed bool) ([]wire.OffsetFetchResponseTopic, wire.ErrorCode) {
 	if denied := r.authorize(acl.Describe, acl.Group, in.GroupID); denied != nil {
 		return nil, r.s.codeOf(denied)
 	}
+
 	ask := group.FetchRequest{
 		Group: in.GroupID, Member: deref(in.MemberID), Epoch: group.Generation(in.MemberEpoch), All: in.Topics == nil, RequireStable: stable,
 	}
@@ -83,17 +92,20 @@ func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, confirmed
 	if err != nil {
 		return nil, r.s.codeOf(err)
 	}
+
 	fetched, err := g.FetchOffsets(ask)
 	if err != nil {
 		return nil, r.s.codeOf(err)
 	}
+
 	if ask.All {
 		out = allCommitted(r, fetched)
 	}
 	for i, slot := range slots {
 		*slot = fetchedPartition(r.s, fetched[i])
 	}
-	// The version selects one of the two fields.
+
+	// The response has the topics in both fields here, but its version encodes only one of them.
 	if err := r.admitListed(&wire.OffsetFetchResponse{Topics: out, Groups: []wire.OffsetFetchResponseGroup{{Topics: out}}}); err != nil {
 		return nil, r.s.codeOf(err)
 	}
@@ -112,6 +124,7 @@ func prepareOffsetFetch(r *request, requested []wire.OffsetFetchRequestTopic,
 			out[i].Partitions = refusedPartitions(t.PartitionIndexes, r.s.codeOf(denied))
 			continue
 		}
+
 		name := t.Name
 		if r.version >= 10 {
 			topic, err := r.s.metadata.topic(nil, t.TopicID, true)
@@ -121,6 +134,7 @@ func prepareOffsetFetch(r *request, requested []wire.OffsetFetchRequestTopic,
 			}
 			name = topic.Name
 		}
+
 		for j, p := range t.PartitionIndexes {
 			ask.Partitions = append(ask.Partitions, group.TopicPartition{Topic: name, Partition: p})
 			slots = append(slots, &out[i].Partitions[j])
@@ -143,6 +157,7 @@ func allCommitted(r *request, fetched []group.Fetched) []wire.OffsetFetchRespons
 			topic.Partitions[i] = fetchedPartition(r.s, f)
 		}
 		rest = rest[n:]
+
 		if !r.allowed(acl.Describe, acl.Topic, name) {
 			continue
 		}

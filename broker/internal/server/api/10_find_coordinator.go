@@ -17,6 +17,7 @@ func findCoordinator(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	keys := req.CoordinatorKeys
 	if r.version < 4 {
 		keys = []string{req.CoordinatorKey}
@@ -27,9 +28,11 @@ func findCoordinator(r *request) (listen.Pending, error) {
 		topic = topics.TransactionsTopic
 	}
 	states := lazyInternalTopic(r, topic)
+
 	for _, key := range keys {
 		resp.Coordinators = append(resp.Coordinators, coordinatorFor(r, key, req.KeyType, states))
 	}
+
 	if r.version < 4 {
 		c := resp.Coordinators[0]
 		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
@@ -66,9 +69,10 @@ func coordinatorFor(r *request, key string, keyType int8, states func() (*topics
 			return none(r.s.codeOf(denied), denied)
 		}
 	default:
-		// like Kafka without share groups
+		// Kafka responds in the same way when share groups are disabled.
 		return none(wire.CodeInvalidRequest, fmt.Errorf("unsupported coordinator type %d", keyType))
 	}
+
 	t, err := states()
 	if err != nil {
 		return none(wire.CodeCoordinatorNotAvailable, err)

@@ -13,17 +13,21 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// joinGroup adds a member to a classic-protocol group, or lets it rejoin. The response may wait for a whole rebalance.
 func joinGroup(r *request) (listen.Pending, error) {
 	var req wire.JoinGroupRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorize(acl.Read, acl.Group, req.GroupID); denied != nil {
 		return r.respond(joinResponse(r.s, group.JoinResult{Err: denied, Generation: group.NoGeneration})), nil
 	}
 	if err := checkGroupID(req.GroupID); err != nil {
 		return r.respond(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
 	}
+
+	// Version 0 has no rebalance timeout, so the session timeout serves as both.
 	rebalance := req.RebalanceTimeoutMs
 	if r.version < 1 || rebalance < 0 {
 		rebalance = req.SessionTimeoutMs
@@ -34,9 +38,12 @@ func joinGroup(r *request) (listen.Pending, error) {
 		SessionTimeout: ms(req.SessionTimeoutMs), RebalanceTimeout: ms(rebalance),
 		ClientHost: r.clientHost(), Holder: r.holder, RequireKnownID: r.version >= 4, CanSkip: r.version >= 9, Reason: deref(req.Reason),
 	}
+
+	// The group keeps the metadata after the request's frame is released, so it needs a copy.
 	for i, p := range req.Protocols {
-		j.Protocols[i] = group.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)} // it outlives the frame
+		j.Protocols[i] = group.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)}
 	}
+
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
 		return r.respond(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil

@@ -15,17 +15,21 @@ func leaveGroup(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if err := r.checkMembership(req.GroupID); err != nil {
 		return r.respond(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
+
 	if r.version <= 2 {
 		req.Members = []wire.LeaveGroupRequestMember{{MemberID: req.MemberID}}
 	}
-	who, reasons := make([]group.Identity, len(req.Members)), make([]string, len(req.Members))
+	who := make([]group.Identity, len(req.Members))
+	reasons := make([]string, len(req.Members))
 	for i, m := range req.Members {
 		who[i] = group.Identity{Member: m.MemberID, Instance: deref(m.GroupInstanceID)}
 		reasons[i] = deref(m.Reason)
 	}
+
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
 		return r.respond(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
@@ -44,7 +48,8 @@ func leaveResponse(r *request, members []wire.LeaveGroupRequestMember, errs []er
 	resp := &wire.LeaveGroupResponse{Members: make([]wire.LeaveGroupResponseMember, len(members))}
 	for i, err := range errs {
 		m := members[i]
-		if r.version <= 2 || errors.Is(err, group.ErrNotAvailable) { // applies to all members or none
+		// An unavailable coordinator fails all members alike, so that error is also the response's.
+		if r.version <= 2 || errors.Is(err, group.ErrNotAvailable) {
 			resp.ErrorCode = r.s.codeOf(err)
 		}
 		resp.Members[i] = wire.LeaveGroupResponseMember{MemberID: m.MemberID, GroupInstanceID: m.GroupInstanceID,

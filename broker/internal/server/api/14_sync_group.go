@@ -11,25 +11,31 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// syncGroup returns a member's assignment. The request of the group's leader carries the assignments of all members.
 func syncGroup(r *request) (listen.Pending, error) {
 	var req wire.SyncGroupRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if r.version >= 5 && (deref(req.ProtocolType) == "" || deref(req.ProtocolName) == "") { // KIP-559
+
+	// From version 5, a member must name its protocol (KIP-559).
+	if r.version >= 5 && (deref(req.ProtocolType) == "" || deref(req.ProtocolName) == "") {
 		return r.respond(syncResponse(r.s, group.SyncResult{Err: group.ErrInconsistentProtocol})), nil
 	}
 	if err := r.checkMembership(req.GroupID); err != nil {
 		return r.respond(syncResponse(r.s, group.SyncResult{Err: err})), nil
 	}
+
 	s := group.Sync{
 		Identity:   group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 		Generation: group.Generation(req.GenerationID), ProtocolType: deref(req.ProtocolType), Protocol: deref(req.ProtocolName),
 		Assignments: make(map[string][]byte, len(req.Assignments)),
 	}
+	// The group keeps the assignments after the request's frame is released, so it needs copies.
 	for _, a := range req.Assignments {
-		s.Assignments[a.MemberID] = bytes.Clone(a.Assignment) // it outlives the frame
+		s.Assignments[a.MemberID] = bytes.Clone(a.Assignment)
 	}
+
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
 		return r.respond(syncResponse(r.s, group.SyncResult{Err: err})), nil

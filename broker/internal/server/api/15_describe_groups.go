@@ -14,6 +14,7 @@ func describeGroups(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	ids := uniqueNames(req.Groups)
 	resp := &wire.DescribeGroupsResponse{Groups: make([]wire.DescribeGroupsResponseGroup, len(ids))}
 	for i, id := range ids {
@@ -35,19 +36,23 @@ func describeGroup(r *request, id string) (out wire.DescribeGroupsResponseGroup)
 		out.GroupID, out.ErrorCode, out.ErrorMessage = id, r.s.codeOf(denied), message(denied)
 		return out
 	}
+
 	g, err := awaitCoordinator(r, r.s.Groups, id)
 	var d group.Description
 	if err == nil {
 		d, err = g.Admin.Describe(id)
 	}
 	out.GroupID, out.GroupState, out.ProtocolType, out.ProtocolData = id, d.State, d.ProtocolType, d.Protocol
+
 	code := r.s.codeOf(err)
 	if code == wire.CodeGroupIDNotFound && r.version < 6 {
 		return out
 	}
-	if out.ErrorCode, out.ErrorMessage = code, message(err); err != nil && code != wire.CodeGroupIDNotFound {
+	out.ErrorCode, out.ErrorMessage = code, message(err)
+	if err != nil && code != wire.CodeGroupIDNotFound {
 		out.GroupState = ""
 	}
+
 	for _, m := range d.Members {
 		out.Members = append(out.Members, describedMember(m))
 	}

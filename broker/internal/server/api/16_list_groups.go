@@ -15,15 +15,16 @@ func listGroups(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	local, err := r.s.Groups.All(r.ctx)
 	seesAll := r.allowed(acl.Describe, acl.Cluster, acl.ClusterName)
 	parts := make([][]wire.ListGroupsResponseGroup, len(local))
 	for i, c := range local {
-		some, closed := c.Admin.List(req.StatesFilter, req.TypesFilter)
-		if closed != nil {
-			err = closed
+		groups, listErr := c.Admin.List(req.StatesFilter, req.TypesFilter)
+		if listErr != nil {
+			err = listErr
 		}
-		for _, g := range some {
+		for _, g := range groups {
 			if seesAll || r.allowed(acl.Describe, acl.Group, g.Group) {
 				parts[i] = append(parts[i],
 					wire.ListGroupsResponseGroup{GroupID: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type})
@@ -33,6 +34,7 @@ func listGroups(r *request) (listen.Pending, error) {
 			return r.respond(&wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err)}), nil
 		}
 	}
+
 	all := slices.Concat(parts...)
 	slices.SortFunc(all, func(a, b wire.ListGroupsResponseGroup) int { return strings.Compare(a.GroupID, b.GroupID) })
 	return r.respond(&wire.ListGroupsResponse{ErrorCode: r.s.codeOf(err), Groups: all}), nil

@@ -11,6 +11,7 @@ func saslHandshake(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.SASLHandshakeResponse{ErrorCode: chooseMechanism(r, string(req.Mechanism)), Mechanisms: []string{}}
 	if e := r.session.sasl; e != nil {
 		resp.Mechanisms = e.Mechanisms

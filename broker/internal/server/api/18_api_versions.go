@@ -11,11 +11,13 @@ import (
 // softwareName matches a valid client software name or version (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
+// apiVersions advertises the supported API versions and feature levels.
 func apiVersions(r *request) (listen.Pending, error) {
 	var req wire.APIVersionsRequest
 	if err := req.Decode(r.version, r.body); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.APIVersionsResponse)
 	resp.Default()
 	if r.version >= 3 && (!softwareName.Match(req.ClientSoftwareName) || !softwareName.Match(req.ClientSoftwareVersion)) {
@@ -23,24 +25,31 @@ func apiVersions(r *request) (listen.Pending, error) {
 		return r.respond(resp), nil
 	}
 	r.session.tracked.setSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
+
 	image := r.s.Store.Image()
-	if resp.ErrorCode = checkDestination(&req, image.ClusterID, r.s.NodeID); resp.ErrorCode != wire.CodeNone {
+	resp.ErrorCode = checkDestination(&req, image.ClusterID, r.s.NodeID)
+	if resp.ErrorCode != wire.CodeNone {
 		return r.respond(resp), nil
 	}
+
 	resp.APIKeys = r.s.ranges
 	resp.FinalizedFeaturesEpoch = image.FeaturesEpoch
 	for _, f := range meta.Features {
-		if f.Name == meta.RemoteStorage && !image.Tiered() { // tools would try to raise it, which only the controller may
+		// This feature is hidden until the cluster uses tiered storage. Tools would try to raise it, which only the
+		// controller may do.
+		if f.Name == meta.RemoteStorage && !image.Tiered() {
 			continue
 		}
-		if f.Name == meta.AutopilotVersion && r.s.Cluster == nil { // a standalone broker has no controller
+		// A standalone broker has no controller, and therefore no autopilot.
+		if f.Name == meta.AutopilotVersion && r.s.Cluster == nil {
 			continue
 		}
+
 		if highest := highestLevel(r.s, f.Name); highest > 0 {
 			resp.SupportedFeatures = append(resp.SupportedFeatures,
 				wire.APIVersionsSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: highest})
 		}
-		if level := effectiveLevel(r.s, image, f.Name); level > 0 { // 0 means not finalized
+		if level := effectiveLevel(r.s, image, f.Name); level > 0 { // Level 0 means that the feature is not finalized.
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures,
 				wire.APIVersionsFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}

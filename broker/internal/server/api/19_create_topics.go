@@ -21,18 +21,23 @@ var (
 	errNullSetting = errors.New("a topic setting must have a value")
 )
 
+// createTopics creates each topic independently. A topic that the request names twice is not created.
 func createTopics(r *request) (listen.Pending, error) {
 	var req wire.CreateTopicsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if err := r.reserve(len(req.Topics) * len(config.TopicDefs) * settingBytes / 2); err != nil { // listed without synonyms
+
+	// The response lists every setting of each new topic. It has no synonyms, so half of the usual estimate suffices.
+	if err := r.reserve(len(req.Topics) * len(config.TopicDefs) * settingBytes / 2); err != nil {
 		return nil, err
 	}
+
 	times := map[string]int{}
 	for _, t := range req.Topics {
 		times[t.Name]++
 	}
+
 	resp := new(wire.CreateTopicsResponse)
 	for _, t := range distinct(req.Topics, func(t wire.CreateTopicsRequestTopic) string { return t.Name }) {
 		var out wire.CreateTopicsResponseTopic
@@ -42,10 +47,13 @@ func createTopics(r *request) (listen.Pending, error) {
 		if times[t.Name] == 1 {
 			err = createOne(r, t, req.ValidateOnly, &out)
 		}
+
+		// The error must not reveal the name of a topic that the client may not describe.
 		if collision := (*topics.CollisionError)(nil); errors.As(err, &collision) && !r.allowed(acl.Describe, acl.Topic, collision.Other) {
 			err = fmt.Errorf("%w: %q collides with an existing topic, because metric names do not distinguish '.' from '_'",
 				topics.ErrName, t.Name)
 		}
+
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = createCode(r.s, err), message(err)
 		}
@@ -68,13 +76,17 @@ func createCode(s *Server, err error) wire.ErrorCode {
 	return s.codeOf(err)
 }
 
+// createOne authorizes, validates and creates one topic, and fills in out except for its error.
 func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, out *wire.CreateTopicsResponseTopic) error {
 	if !r.allowed(acl.Create, acl.Cluster, acl.ClusterName) {
 		if denied := r.authorize(acl.Create, acl.Topic, in.Name); denied != nil {
 			return denied
 		}
 	}
-	if r.s.Topics.Topic(in.Name) != nil { // first, so that create-if-absent callers get no other error
+
+	// Existence is checked before validity, so that a client that creates the topic only if it is absent gets no other
+	// error.
+	if r.s.Topics.Topic(in.Name) != nil {
 		return fmt.Errorf("%w: %q", topics.ErrExists, in.Name)
 	}
 	if err := topics.CheckName(in.Name); err != nil {
@@ -92,7 +104,9 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 	if err != nil {
 		return err
 	}
-	if validateOnly { // validation is not charged to the quota
+
+	// Validation is not charged to the mutation quota. CreateTopics has THROTTLING_QUOTA_EXCEEDED from version 6.
+	if validateOnly {
 		if err := r.s.Topics.CheckCapacity(meta.WithHolder(r.ctx, r.holder), spec.Name, spec.Partitions, factor, spec.Assigned); err != nil {
 			return err
 		}
@@ -107,6 +121,8 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 		out.TopicID = wire.UUID(t.ID)
 		r.auditChange("topic created", "topic", t.Name, "partitions", t.Partitions)
 	}
+
+	// Reading the topic's settings needs a permission of its own. Without it, the creation still succeeds.
 	if denied := r.authorize(acl.DescribeConfigs, acl.Topic, in.Name); denied != nil {
 		out.TopicConfigErrorCode = r.s.codeOf(denied)
 		return nil
@@ -128,6 +144,7 @@ func specOf(s *Server, in wire.CreateTopicsRequestTopic) (topics.Spec, error) {
 		}
 		spec.Settings[c.Name] = *c.Value
 	}
+
 	if len(in.Assignments) > 0 {
 		spec.Partitions = len(in.Assignments)
 		if err := checkAssignments(s, in); err != nil {
@@ -139,12 +156,15 @@ func specOf(s *Server, in wire.CreateTopicsRequestTopic) (topics.Spec, error) {
 		}
 		return spec, nil
 	}
+
 	switch {
 	case in.NumPartitions == -1:
 		spec.Partitions = 0 // the default
 	case in.NumPartitions < 1:
 		return spec, fmt.Errorf("%w: %d", topics.ErrPartitions, in.NumPartitions)
 	}
+
+	// A cluster takes any positive replication factor here, and so does a standalone broker that caps it (--dev).
 	if (s.Cluster != nil || s.Topics.CapsReplicas()) && in.ReplicationFactor > 0 {
 		spec.Replicas = int(in.ReplicationFactor)
 		return spec, nil

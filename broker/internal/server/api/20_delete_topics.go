@@ -19,11 +19,12 @@ var (
 	errDeletionDisabled = errors.New("topic deletion is disabled; `streambus config set --all-brokers delete.topic.enable=true` enables it")
 )
 
-// OnlyIfMirror and a number, as the name beside a topic ID, delete the topic only if it is a mirror topic with that many
-// cutovers. No topic has such a name. Kafka and earlier releases refuse a name beside an ID, so no broker ignores the condition.
+// OnlyIfMirror makes a deletion conditional. A client sends it, followed by a number, as the name beside a topic ID.
+// The broker then deletes the topic only if it is a mirror topic with that many cutovers. No topic can have such a
+// name. Kafka and earlier releases refuse a name beside an ID, so no broker ignores the condition.
 const OnlyIfMirror = "mirror.cutovers="
 
-// mirrorCondition parses such a name.
+// mirrorCondition parses a name that begins with OnlyIfMirror.
 func mirrorCondition(name string) (cutovers int64, ok bool) {
 	number, ok := strings.CutPrefix(name, OnlyIfMirror)
 	cutovers, err := strconv.ParseInt(number, 10, 64)
@@ -36,11 +37,13 @@ func refusesDeletion(r *request) bool {
 	return r.key == wire.KeyDeleteTopics && !r.s.Topics.Live().View().Bool(topics.DeleteEnable)
 }
 
+// deleteTopics deletes each topic independently. A request identifies a topic by name or by ID.
 func deleteTopics(r *request) (listen.Pending, error) {
 	var req wire.DeleteTopicsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	requested := req.Topics
 	for _, name := range req.TopicNames {
 		requested = append(requested, wire.DeleteTopicsRequestTopic{Name: &name})
@@ -48,21 +51,27 @@ func deleteTopics(r *request) (listen.Pending, error) {
 	if refusesDeletion(r) {
 		return r.respond(deletionDisabled(r, requested)), nil
 	}
+
 	times := map[topicKey]int{}
 	for _, in := range requested {
-		times[toDelete(in)]++
+		times[deleteKeyOf(in)]++
 	}
+
 	resp := new(wire.DeleteTopicsResponse)
-	for _, in := range distinct(requested, toDelete) {
-		key, remove := toDelete(in), r.s.Topics.Delete
+	for _, in := range distinct(requested, deleteKeyOf) {
+		key := deleteKeyOf(in)
+		remove := r.s.Topics.Delete
 		if cutovers, ok := mirrorCondition(key.name); ok && key.id != (wire.UUID{}) {
-			in.Name, remove = nil, func(ctx context.Context, id meta.UUID) error { return r.s.Topics.DeleteMirror(ctx, id, cutovers) }
+			in.Name = nil
+			remove = func(ctx context.Context, id meta.UUID) error { return r.s.Topics.DeleteMirror(ctx, id, cutovers) }
 		}
 		t, err := findToDelete(r.s, in)
 		out := wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID}
 		denied := authorizeDelete(r, in, t)
+
+		// A topic that the request identifies twice, in whichever way, is not deleted. Each refusal clears t.
 		switch {
-		case times[key] > 1: // no duplicate is deleted
+		case times[key] > 1:
 			t, err = nil, errTopicTwice
 		case denied != nil:
 			if t != nil && in.Name == nil && r.allowed(acl.Describe, acl.Topic, t.Name) {
@@ -70,19 +79,25 @@ func deleteTopics(r *request) (listen.Pending, error) {
 			}
 			t, err = nil, denied
 		case t != nil && in.Name != nil && times[topicKey{id: wire.UUID(t.ID)}] > 0:
-			continue // reported under its ID
+			// The request also has the topic's ID, and that entry reports the error.
+			continue
 		case t != nil && in.Name == nil && times[topicKey{name: t.Name}] > 0:
-			out.Name, t, err = &t.Name, nil, errTopicTwice
+			out.Name = &t.Name
+			t, err = nil, errTopicTwice
 		}
+
 		if t != nil {
 			out.Name, out.TopicID = &t.Name, wire.UUID(t.ID)
-			if err = r.chargeMutations(t.Partitions, 5); err == nil {
+			// DeleteTopics has THROTTLING_QUOTA_EXCEEDED from version 5.
+			err = r.chargeMutations(t.Partitions, 5)
+			if err == nil {
 				err = remove(r.ctx, t.ID)
 			}
 		}
 		if err == nil {
 			r.auditChange("topic deleted", "topic", t.Name)
 		}
+
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
 		resp.Topics = append(resp.Topics, out)
 	}
@@ -96,7 +111,7 @@ func deletionDisabled(r *request, requested []wire.DeleteTopicsRequestTopic) *wi
 		code = wire.CodeInvalidRequest
 	}
 	resp, why := new(wire.DeleteTopicsResponse), message(errDeletionDisabled)
-	for _, in := range distinct(requested, toDelete) {
+	for _, in := range distinct(requested, deleteKeyOf) {
 		resp.Topics = append(resp.Topics, wire.DeleteTopicsResponseTopic{Name: in.Name, TopicID: in.TopicID, ErrorCode: code, ErrorMessage: why})
 	}
 	return resp
@@ -108,6 +123,8 @@ func authorizeDelete(r *request, in wire.DeleteTopicsRequestTopic, t *topics.Top
 	byID := in.TopicID != wire.UUID{}
 	switch {
 	case byID && (in.Name != nil || t == nil), in.Name == nil && !byID, r.allowed(acl.Delete, acl.Cluster, acl.ClusterName):
+		// A malformed entry or an unknown ID reveals nothing, and findToDelete rejects it. Delete on the cluster covers
+		// every topic.
 		return nil
 	case byID:
 		return r.authorize(acl.Delete, acl.Topic, t.Name)
@@ -119,7 +136,8 @@ func authorizeDelete(r *request, in wire.DeleteTopicsRequestTopic, t *topics.Top
 	return r.authorize(acl.Delete, acl.Topic, *in.Name)
 }
 
-func toDelete(in wire.DeleteTopicsRequestTopic) topicKey {
+// deleteKeyOf returns the key by which repeated entries of a request are recognized.
+func deleteKeyOf(in wire.DeleteTopicsRequestTopic) topicKey {
 	if in.Name == nil {
 		return topicKey{id: in.TopicID}
 	}

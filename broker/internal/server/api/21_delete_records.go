@@ -23,9 +23,12 @@ func deleteRecords(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.DeleteRecordsResponse{Topics: make([]wire.DeleteRecordsResponseTopic, len(req.Topics))}
 	done := make(chan struct{})
-	allowed := make([]wire.DeleteRecordsRequestTopic, len(req.Topics)) // denied topics stay empty
+
+	// A denied topic has an empty entry in allowed, so that the indexes match those of the response.
+	allowed := make([]wire.DeleteRecordsRequestTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		resp.Topics[i] = wire.DeleteRecordsResponseTopic{Name: t.Name,
 			Partitions: make([]wire.DeleteRecordsResponsePartition, len(t.Partitions))}
@@ -39,15 +42,18 @@ func deleteRecords(r *request) (listen.Pending, error) {
 				LowWatermark: -1, ErrorCode: r.s.codeOf(denied)}
 		}
 	}
+
+	// The goroutine ends with the last flush, at the latest in engine.Close. The response waits for it.
 	client := r.caller
-	go func() { // ends with the last flush, at the latest in engine.Close; the response waits for it
+	go func() {
 		defer close(done)
-		// limits replication, not the local flush
+		// The timeout limits the wait for replication, but not for the local flush.
 		ctx, cancel := context.WithTimeout(r.ctx, time.Duration(req.TimeoutMs)*time.Millisecond)
 		defer cancel()
 		trim(ctx, r.s, allowed, resp.Topics)
 		client.auditDeleteRecords(resp.Topics)
 	}()
+
 	ready := func() bool {
 		select {
 		case <-done:

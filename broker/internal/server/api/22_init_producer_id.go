@@ -19,11 +19,14 @@ func initProducerID(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.InitProducerIDResponse{ProducerID: -1, ProducerEpoch: -1}
 	if denied := authorizeProducer(r, req.TransactionalID); denied != nil {
 		resp.ErrorCode = r.s.codeOf(denied)
 		return r.respond(resp), nil
 	}
+
+	// A transactional producer gets its ID and epoch from its coordinator.
 	if req.TransactionalID != nil {
 		current := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
 		c, err := r.s.Txns.Local.Get(r.ctx, *req.TransactionalID)
@@ -48,17 +51,22 @@ func initProducerID(r *request) (listen.Pending, error) {
 			return resp
 		}), nil
 	}
+
+	// An idempotent producer must send both its old ID and its old epoch, or neither.
 	if (req.ProducerID == int64(txn.None.ID)) != (req.ProducerEpoch == int16(txn.None.Epoch)) {
 		resp.ErrorCode = wire.CodeInvalidRequest
 		return r.respond(resp), nil
 	}
+
 	id, err := newProducerID(r)
 	switch code := r.s.codeOf(err); code {
 	case wire.CodeNone:
 		resp.ProducerID, resp.ProducerEpoch = int64(id), 0
 	case wire.CodeKafkaStorageError, wire.CodeNotLeaderOrFollower:
-		resp.ErrorCode = wire.CodeCoordinatorNotAvailable // a code that clients retry here
-	case wire.CodeNotController: // the ID block is used up, and there is no controller
+		// Clients retry this code in a response to InitProducerId.
+		resp.ErrorCode = wire.CodeCoordinatorNotAvailable
+	case wire.CodeNotController:
+		// The broker's block of IDs is used up, and there is no controller to allocate the next.
 		resp.ErrorCode = wire.CodeCoordinatorLoadInProgress
 	default:
 		resp.ErrorCode = code

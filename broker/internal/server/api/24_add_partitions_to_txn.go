@@ -22,21 +22,25 @@ type txnAddition struct {
 	parts     []txn.TopicPartition
 	code      wire.ErrorCode // for partitions without an error of their own
 	reply     *txn.Reply[txn.AddResult]
-	admission *txn.Reply[txn.AdmitResult] // when another broker asks
+	admission *txn.Reply[txn.AdmitResult] // replaces reply from version 4
 }
 
+// addPartitionsToTxn adds partitions to a transaction, or verifies that it has them. Up to version 3 a producer sends
+// one transaction. From version 4 a broker sends several, on behalf of producers that it has authorized.
 func addPartitionsToTxn(r *request) (listen.Pending, error) {
 	var req wire.AddPartitionsToTxnRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.AddPartitionsToTxnResponse)
-	if r.version >= 4 { // sent by brokers, which have authorized the client
+	if r.version >= 4 {
 		if denied := r.authorizeCluster(acl.ClusterAction); denied != nil {
 			resp.ErrorCode = r.s.codeOf(denied)
 			return r.respond(resp), nil
 		}
 	}
+
 	var all []*txnAddition
 	protocol := int16(0)
 	if r.version <= 3 {
@@ -49,12 +53,14 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 			all = append(all, &txnAddition{id: t.TransactionalID, producer: producer, verify: t.VerifyOnly, topics: t.Topics})
 		}
 	}
+
 	for _, a := range all {
 		a.begin(r, protocol)
 	}
+
 	ready := func() bool {
 		for _, a := range all {
-			if a.reply != nil && !a.reply.Ready() || a.admission != nil && !a.admission.Ready() {
+			if (a.reply != nil && !a.reply.Ready()) || (a.admission != nil && !a.admission.Ready()) {
 				return false
 			}
 		}
@@ -71,6 +77,7 @@ func addPartitionsToTxn(r *request) (listen.Pending, error) {
 		}
 		return resp
 	}
+
 	return r.respondAfterReplication(ready, func(ctx context.Context) (wire.Message, error) {
 		for _, a := range all {
 			if err := a.finish(ctx, r); err != nil {
@@ -92,6 +99,7 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 	if r.version < 4 {
 		denied = r.authorize(acl.Write, acl.TransactionalID, a.id)
 	}
+
 	for _, t := range a.topics {
 		out := wire.AddPartitionsToTxnResponseTopic{Name: t.Name}
 		topic := r.s.Topics.Topic(t.Name)
@@ -108,7 +116,8 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 				code, a.code = wire.CodeUnknownTopicOrPartition, wire.CodeOperationNotAttempted
 			case topic.Internal && r.version < 4:
 				code, a.code = wire.CodeTopicAuthorizationFailed, wire.CodeOperationNotAttempted
-			case topic.Mirror && r.version < 4: // the transaction's marker would take an offset of the source
+			case topic.Mirror && r.version < 4:
+				// The transaction's marker would take an offset that belongs to a record of the source.
 				code, a.code = r.s.codeOf(errMirrored), wire.CodeOperationNotAttempted
 			}
 			out.Partitions = append(out.Partitions, wire.AddPartitionsToTxnResponsePartition{PartitionIndex: p, ErrorCode: code})
@@ -119,13 +128,15 @@ func (a *txnAddition) begin(r *request, protocol int16) {
 	if a.code != wire.CodeNone {
 		return
 	}
+
 	c, err := awaitCoordinator(r, r.s.Txns.Local, a.id)
 	switch {
 	case err != nil:
 		a.code = r.s.codeOf(err)
 	case a.verify:
 		a.admission = c.Admit(a.id, a.producer, a.parts, false)
-	case protocol >= 2: // waits for the previous transaction to end, which saves the client a retry
+	case protocol >= 2:
+		// Admit waits for the previous transaction to end, which saves the client a retry.
 		a.admission = c.Admit(a.id, a.producer, a.parts, true)
 	default:
 		a.reply = c.AddPartitions(a.id, a.producer, a.parts, protocol)

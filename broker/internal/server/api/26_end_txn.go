@@ -16,9 +16,12 @@ func endTxn(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorize(acl.Write, acl.TransactionalID, req.TransactionalID); denied != nil {
 		return r.respond(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(denied), ProducerID: -1, ProducerEpoch: -1}), nil
 	}
+
+	// Version 5 selects the transaction protocol of KIP-890, in which every transaction bumps the producer's epoch.
 	protocol := int16(0)
 	if r.version >= 5 {
 		protocol = 2
@@ -28,6 +31,7 @@ func endTxn(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(err), ProducerID: -1, ProducerEpoch: -1}), nil
 	}
+
 	reply := c.EndTxn(req.TransactionalID, producer, req.Committed, protocol)
 	return r.respondAfterReplication(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
@@ -35,7 +39,8 @@ func endTxn(r *request) (listen.Pending, error) {
 			return nil, err
 		}
 		resp := &wire.EndTxnResponse{ProducerID: -1, ProducerEpoch: -1}
-		if resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpEndTxn, r.version, a.Err)); a.Err == nil {
+		resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpEndTxn, r.version, a.Err))
+		if a.Err == nil {
 			resp.ProducerID, resp.ProducerEpoch = int64(a.Producer.ID), int16(a.Producer.Epoch)
 		}
 		return resp, nil

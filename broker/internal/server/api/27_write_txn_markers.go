@@ -25,10 +25,13 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	var denied error
 	if !r.allowed(acl.Alter, acl.Cluster, acl.ClusterName) {
 		denied = r.authorizeCluster(acl.ClusterAction)
 	}
+
+	// All markers are started before any is awaited, so that they are written concurrently.
 	type written struct {
 		done *partition.Future
 		code *wire.ErrorCode
@@ -53,6 +56,7 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 					parts[k].ErrorCode = wire.CodeUnknownTopicOrPartition
 					continue
 				}
+
 				done := partition.NewFuture()
 				all = append(all, written{done, &parts[k].ErrorCode})
 				r.s.Txns.Markers.WriteMarker(txn.Marker{
@@ -64,6 +68,7 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 			}
 		}
 	}
+
 	ready := func() bool {
 		for _, w := range all {
 			if !w.done.Ready() {
@@ -72,16 +77,20 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 		}
 		return true
 	}
-	late := time.AfterFunc(markerTimeout, func() {
+
+	// In a cluster, markerTimeout fails the markers that are not yet complete, and has no effect on the others. A
+	// standalone broker waits only for its disk.
+	timeout := time.AfterFunc(markerTimeout, func() {
 		for _, w := range all {
-			w.done.Done(errTimedOut) // no effect on completed markers
+			w.done.Done(errTimedOut)
 		}
 	})
-	if r.s.Cluster == nil { // a standalone broker waits only for its disk
-		late.Stop()
+	if r.s.Cluster == nil {
+		timeout.Stop()
 	}
+
 	return r.respondLater(ready, func(ctx context.Context) (wire.Message, error) {
-		defer late.Stop()
+		defer timeout.Stop()
 		for _, w := range all {
 			err := w.done.Wait(ctx)
 			if ctx.Err() != nil {
@@ -89,7 +98,8 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 			}
 			switch {
 			case errors.Is(err, coordinators.ErrNotCoordinator), errors.Is(err, coordinators.ErrLoading):
-				*w.code = wire.CodeNotLeaderOrFollower // of __consumer_offsets; clients expect no coordinator errors here
+				// These errors come from a partition of __consumer_offsets. Clients expect no coordinator errors here.
+				*w.code = wire.CodeNotLeaderOrFollower
 			case errors.Is(err, errTimedOut):
 				*w.code = wire.CodeRequestTimedOut
 			default:

@@ -19,6 +19,7 @@ func txnOffsetCommit(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	denied := r.authorize(acl.Write, acl.TransactionalID, req.TransactionalID)
 	if denied == nil {
 		denied = r.authorize(acl.Read, acl.Group, req.GroupID)
@@ -26,6 +27,7 @@ func txnOffsetCommit(r *request) (listen.Pending, error) {
 	if denied != nil {
 		return r.respond(refusedTxnCommit(&req, r.s.codeOf(denied))), nil
 	}
+
 	resp, all := prepareTxnCommit(r, &req)
 	done := partition.NewFuture()
 	if err := txnCommit(r, &req, all, done); err != nil {
@@ -50,6 +52,8 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	if err != nil {
 		return err
 	}
+
+	// The transaction must include the group's partition of __consumer_offsets.
 	producer := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
 	at, err := r.s.Txns.OffsetsOf(r.ctx, req.GroupID)
 	if err != nil {
@@ -63,6 +67,9 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	if err != nil {
 		return err
 	}
+
+	// The guard refuses the commit if a marker ends the transaction between the verification and the append. From
+	// version 5, the coordinator adds the partition to the transaction instead of only verifying it.
 	guard := partition.Leader{Partition: p}.StartVerification(producer.ID, producer.Epoch)
 	defer guard.Release()
 	if !guard.Ongoing() {
@@ -74,6 +81,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 			return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
 		}
 	}
+
 	commit := group.CommitRequest{
 		Holder: r.holder, Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 		Generation: group.Generation(req.GenerationID),
@@ -113,11 +121,13 @@ func prepareTxnCommit(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOf
 				out.Partitions[j].ErrorCode = r.s.codeOf(err)
 				continue
 			}
+
 			c := group.Committed{
 				TopicPartition: group.TopicPartition{Topic: topic.Name, Partition: p.PartitionIndex}, TopicID: topic.ID,
 				Offset: batch.Offset(p.CommittedOffset), Epoch: batch.Epoch(p.CommittedLeaderEpoch), Metadata: deref(p.CommittedMetadata),
 			}
-			if out.Partitions[j].ErrorCode = checkCommit(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
+			out.Partitions[j].ErrorCode = checkCommit(topic, c, maxMetadata)
+			if out.Partitions[j].ErrorCode == wire.CodeNone {
 				all = append(all, c)
 			}
 		}
@@ -129,9 +139,11 @@ func prepareTxnCommit(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOf
 func txnCommitFailed(r *request, resp *wire.TxnOffsetCommitResponse, err error) {
 	code := r.s.groupCode(err)
 	switch {
-	case errors.Is(err, group.ErrRebalanceInProgress): // clients do not expect that error here
+	case errors.Is(err, group.ErrRebalanceInProgress):
+		// Clients do not expect REBALANCE_IN_PROGRESS here.
 		code = wire.CodeCoordinatorLoadInProgress
-	case errors.Is(err, group.ErrStaleEpoch) && r.version < 6: // nor this one, before KIP-1319
+	case errors.Is(err, group.ErrStaleEpoch) && r.version < 6:
+		// Before KIP-1319, clients do not expect STALE_MEMBER_EPOCH here.
 		code = wire.CodeIllegalGeneration
 	}
 	for i := range resp.Topics {

@@ -21,11 +21,13 @@ func authorizeACLAdmin(r *request, o acl.Op) error {
 	return r.authorizeCluster(o)
 }
 
+// describeACLs lists the ACLs that match a filter.
 func describeACLs(r *request) (listen.Pending, error) {
 	var req wire.DescribeACLsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	r.catchUp()
 	filter := acl.Filter{
 		Type: acl.Type(req.ResourceType), Pattern: acl.Pattern(req.PatternType), Name: req.ResourceName,
@@ -39,8 +41,10 @@ func describeACLs(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(&wire.DescribeACLsResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 	}
+
+	// Find sorts the ACLs by resource, so those of one resource are adjacent.
 	resp := new(wire.DescribeACLsResponse)
-	for _, a := range r.s.Store.Image().ACLs.Find(filter) { // sorted by resource
+	for _, a := range r.s.Store.Image().ACLs.Find(filter) {
 		on := wire.DescribeACLsResponseResource{ResourceType: int8(a.Type), ResourceName: a.Name, PatternType: int8(a.Pattern)}
 		if n := len(resp.Resources); n == 0 || resp.Resources[n-1].ResourceType != on.ResourceType ||
 			resp.Resources[n-1].ResourceName != on.ResourceName ||
@@ -51,6 +55,7 @@ func describeACLs(r *request) (listen.Pending, error) {
 		last.ACLs = append(last.ACLs, wire.DescribeACLsResponseACL{Principal: a.Principal, Host: a.Host,
 			Operation: int8(a.Op), PermissionType: int8(a.Permission)})
 	}
+
 	if err := r.admitListed(resp); err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Resources = r.s.codeOf(err), message(err), nil
 	}

@@ -8,19 +8,22 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// createACLs creates all valid ACLs atomically.
+// createACLs creates all valid ACLs in one call of the store, so they share one result. The store writes a large
+// request in several batches, and a crash may leave only the first ones.
 func createACLs(r *request) (listen.Pending, error) {
 	var req wire.CreateACLsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.CreateACLsResponse{Results: make([]wire.CreateACLsResponseResult, len(req.Creations))}
 	setResult := func(i int, err error) {
 		resp.Results[i] = wire.CreateACLsResponseResult{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 	}
+
 	denied := authorizeACLAdmin(r, acl.Alter)
 	var rules []acl.Rule
-	var at []int // their indexes in the request
+	var at []int // the index in the request of each rule
 	for i, c := range req.Creations {
 		rule := acl.Rule{
 			Type: acl.Type(c.ResourceType), Pattern: acl.Pattern(c.PatternType), Name: c.ResourceName, Principal: c.Principal, Host: c.Host,
@@ -34,11 +37,13 @@ func createACLs(r *request) (listen.Pending, error) {
 			setResult(i, err)
 			continue
 		}
-		rules, at = append(rules, rule), append(at, i)
+		rules = append(rules, rule)
+		at = append(at, i)
 	}
 	if len(rules) == 0 {
 		return r.respond(resp), nil
 	}
+
 	err := r.s.Store.CreateACLs(r.ctx, rules)
 	for _, i := range at {
 		setResult(i, err)

@@ -6,16 +6,19 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// deleteACLs atomically deletes the ACLs that match any filter.
+// deleteACLs deletes the ACLs that match any filter, in one call of the store. As in createACLs, a large change is
+// written in several batches.
 func deleteACLs(r *request) (listen.Pending, error) {
 	var req wire.DeleteACLsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.DeleteACLsResponse{Results: make([]wire.DeleteACLsResponseResult, len(req.Filters))}
+
 	denied := authorizeACLAdmin(r, acl.Alter)
 	var filters []acl.Filter
-	var at []int // their indexes in the request
+	var at []int // the index in the request of each filter
 	for i, f := range req.Filters {
 		filter := acl.Filter{
 			Type: acl.Type(f.ResourceType), Pattern: acl.Pattern(f.PatternType), Name: f.ResourceName, Principal: f.Principal, Host: f.Host,
@@ -29,20 +32,25 @@ func deleteACLs(r *request) (listen.Pending, error) {
 			resp.Results[i] = wire.DeleteACLsResponseResult{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 			continue
 		}
-		// every filter may match every ACL
+
+		// Every filter may match every ACL, so the response can be far larger than the request.
 		if err := r.reserve(len(r.s.Store.Image().ACLs.Find(filter)) * elementBytes); err != nil {
 			return nil, err
 		}
-		filters, at = append(filters, filter), append(at, i)
+		filters = append(filters, filter)
+		at = append(at, i)
 	}
 	if len(filters) == 0 {
 		return r.respond(resp), nil
 	}
+
+	// Several filters may match the same ACL, which is audited only once.
 	found, err := r.s.Store.DeleteACLs(r.ctx, filters)
 	logged := map[acl.Rule]bool{}
 	for i, to := range at {
 		out := &resp.Results[to]
-		if out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err); err != nil {
+		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
+		if err != nil {
 			continue
 		}
 		for _, a := range found[i] {

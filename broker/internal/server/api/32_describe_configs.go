@@ -19,24 +19,30 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// describeConfigs describes the settings of each resource. It also serves StreamBus's own resource types, through which
+// the commands read the bucket's status, set-aside copies and the results of replica verification.
 func describeConfigs(r *request) (listen.Pending, error) {
 	var req wire.DescribeConfigsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	r.catchUp()
 	req.Resources = distinct(req.Resources, settingsKeyOf)
 	resp := new(wire.DescribeConfigsResponse)
-	others := map[int]int32{} // result index to the remote broker that must describe it
+	remote := map[int]int32{} // maps a result's index to the other broker that must describe it
 	lists := settingLists{byHash: map[[sha256.Size]byte][]wire.DescribeConfigsResponseConfig{}}
-	each := settingBytes
+	bytesPerSetting := settingBytes
 	if req.IncludeDocumentation {
-		each *= 2
+		bytesPerSetting *= 2
 	}
+
 	for _, in := range req.Resources {
 		out := wire.DescribeConfigsResponseResult{ResourceType: in.ResourceType, ResourceName: in.ResourceName}
 		var entries []config.Entry
 		of := resourceOf(in.ResourceType, in.ResourceName)
+
+		// Whether a problem affects stopping this broker reveals no setting, so that key alone needs only Describe.
 		operation := acl.DescribeConfigs
 		stopCheck := slices.Equal(in.ConfigurationKeys, []string{problem.AffectsStopKey}) &&
 			of.Kind == topics.BrokerResource && of.Name == strconv.Itoa(int(r.s.NodeID))
@@ -44,9 +50,12 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			operation = acl.Describe
 		}
 		err := r.authorizeConfig(operation, of)
+
+		// described counts the settings for which memory is reserved. Another broker may return all that are defined.
 		described := 0
 		if id, other := otherBroker(r.s, of); err == nil && other {
-			others[len(resp.Results)], described = id, len(config.Defs)
+			remote[len(resp.Results)] = id
+			described = len(config.Defs)
 		} else if err == nil && stopCheck {
 			entries = describeJSON(problem.AffectsStopKey, r.s.problemsAffectStop, in.ConfigurationKeys)
 			described = len(entries)
@@ -68,28 +77,37 @@ func describeConfigs(r *request) (listen.Pending, error) {
 			}
 			described = len(entries)
 		}
+
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
-		out.Configs, lists.spare = slices.Grow(lists.spare, len(entries)), nil
+		out.Configs = slices.Grow(lists.spare, len(entries))
+		lists.spare = nil
 		for _, e := range entries {
-			if actual := r.s.WebURL.Load(); actual != nil && e.Name == "web.listeners" { // tools find the registry by it
+			// Tools find the schema registry by this setting, so it shows the actual URL.
+			if actual := r.s.WebURL.Load(); actual != nil && e.Name == "web.listeners" {
 				e.Value = actual
 			}
 			out.Configs = append(out.Configs, settingOf(e, &req))
 		}
+
+		// A list that is shared with an earlier result needs no memory of its own.
 		if lists.share(&out, r.version) {
 			described = 0
 		}
-		if err := r.reserve(described * each); err != nil {
+		if err := r.reserve(described * bytesPerSetting); err != nil {
 			return nil, err
 		}
 		resp.Results = append(resp.Results, out)
 	}
-	if len(others) == 0 {
+
+	if len(remote) == 0 {
 		r.memory.sharedArrays = lists.sharedBytes
 		return r.respond(resp), nil
 	}
+
+	// The other brokers are asked once the response is awaited. A broker that does not respond fails only its own
+	// result.
 	return r.respondLater(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {
-		for at, id := range others {
+		for at, id := range remote {
 			out := &resp.Results[at]
 			ask := req
 			ask.Resources = req.Resources[at : at+1]
@@ -118,16 +136,17 @@ func (l *settingLists) share(out *wire.DescribeConfigsResponseResult, version in
 	if len(out.Configs) == 0 {
 		return false
 	}
-	alone := &wire.DescribeConfigsResponse{Results: []wire.DescribeConfigsResponseResult{{Configs: out.Configs}}}
-	l.encoded = wire.Append(l.encoded[:0], alone, version)
+	single := &wire.DescribeConfigsResponse{Results: []wire.DescribeConfigsResponseResult{{Configs: out.Configs}}}
+	l.encoded = wire.Append(l.encoded[:0], single, version)
 	hash := sha256.Sum256(l.encoded)
 	earlier, ok := l.byHash[hash]
 	if !ok {
 		l.byHash[hash] = out.Configs
 		return false
 	}
-	l.spare, out.Configs = out.Configs[:0], earlier
-	l.sharedBytes += wire.Measure(alone, version).Arrays
+	l.spare = out.Configs[:0]
+	out.Configs = earlier
+	l.sharedBytes += wire.Measure(single, version).Arrays
 	return true
 }
 
@@ -149,7 +168,7 @@ func describeJSON[T any](key string, value func() T, keys []string) []config.Ent
 	if value == nil || !slices.Contains(keys, key) {
 		return nil
 	}
-	text, _ := json.Marshal(value()) // those types cannot fail
+	text, _ := json.Marshal(value()) // The types of package problem always marshal.
 	return []config.Entry{{Def: &config.Def{Name: key}, Value: new(string(text)), Origin: config.FromDefault, ReadOnly: true}}
 }
 

@@ -18,10 +18,12 @@ func alterConfigs(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	times := map[topics.Resource]int{}
 	for _, in := range req.Resources {
 		times[resourceOf(in.ResourceType, in.ResourceName)]++
 	}
+
 	resp := new(wire.AlterConfigsResponse)
 	for _, in := range req.Resources {
 		to := resourceOf(in.ResourceType, in.ResourceName)
@@ -61,11 +63,12 @@ func alterAndAudit(r *request, to topics.Resource, validateOnly bool, alter func
 	if validateOnly {
 		return alter()
 	}
-	old, _ := r.s.Topics.Configs.Describe(to, nil) // alter reports any error
+	old, _ := r.s.Topics.Configs.Describe(to, nil) // If Describe fails, alter reports the error.
 	if err := alter(); err != nil {
 		return err
 	}
 	now, _ := r.s.Topics.Configs.Describe(to, nil)
+
 	before, after := map[string]string{}, map[string]string{}
 	for _, e := range old {
 		before[e.Name] = settingText(e)
@@ -82,6 +85,7 @@ func alterAndAudit(r *request, to topics.Resource, validateOnly bool, alter func
 			changes = append(changes, fmt.Sprintf("%s is not set (was %s)", e.Name, before[e.Name]))
 		}
 	}
+
 	r.auditChange("settings altered", "kind", to.Kind.String(), "name", to.Name, "settings", strings.Join(changes, ", "))
 	return nil
 }

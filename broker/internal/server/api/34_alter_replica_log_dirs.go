@@ -18,6 +18,7 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	denied := r.authorizeCluster(acl.Alter)
 	r.catchUp()
 	resp := new(wire.AlterReplicaLogDirsResponse)

@@ -10,24 +10,28 @@ import (
 // Disk is the broker's one data directory.
 type Disk struct {
 	Dir   string
-	Usage func() (total, usable int64) // of its file system, in bytes; -1: unknown
+	Usage func() (total, usable int64) // of its file system, in bytes; -1 if unknown
 	Err   func() error                 // why it has failed, or nil
 
 	MaxReplicas func() int // how many replicas the broker can hold now; may be nil
 }
 
+// describeLogDirs describes the data directory and the sizes of the requested replicas, or of all.
 func describeLogDirs(r *request) (listen.Pending, error) {
 	var req wire.DescribeLogDirsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorizeCluster(acl.Describe); denied != nil {
 		return r.respond(&wire.DescribeLogDirsResponse{ErrorCode: r.s.codeOf(denied)}), nil
 	}
+
 	out := wire.DescribeLogDirsResponseResult{LogDir: r.s.Disk.Dir}
 	out.TotalBytes, out.UsableBytes = r.s.Disk.Usage()
 	out.IsCordoned = r.s.Cluster != nil && r.s.Store.Image().Cordoned(r.s.NodeID)
 	out.ErrorCode = r.s.codeOf(r.s.Disk.Err())
+
 	if req.Topics == nil {
 		for _, t := range r.s.Topics.All() {
 			out.Topics = appendSizes(out.Topics, t, nil)
@@ -39,6 +43,7 @@ func describeLogDirs(r *request) (listen.Pending, error) {
 			out.Topics = appendSizes(out.Topics, t, in.indexes)
 		}
 	}
+
 	return r.respond(&wire.DescribeLogDirsResponse{Results: []wire.DescribeLogDirsResponseResult{out}}), nil
 }
 

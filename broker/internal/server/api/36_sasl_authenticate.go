@@ -18,6 +18,7 @@ func saslAuthenticate(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	e := r.session.sasl
 	fail := func(code wire.ErrorCode, text string) *wire.SASLAuthenticateResponse {
 		return &wire.SASLAuthenticateResponse{ErrorCode: code, ErrorMessage: &text, AuthBytes: []byte{}}
@@ -30,12 +31,16 @@ func saslAuthenticate(r *request) (listen.Pending, error) {
 		e.closing = true
 		return r.respond(fail(wire.CodeIllegalSaslState, "SaslAuthenticate received before SaslHandshake")), nil
 	}
+
 	out, lifetime, err := r.session.saslStep(r.ctx, req.AuthBytes)
 	switch {
 	case r.ctx.Err() != nil:
-		return nil, err // the client is gone
+		// The client has disconnected.
+		return nil, err
 	case err != nil && out != nil:
-		authFailed(r, err) // the client may disconnect before the final error
+		// The mechanism has one more message for the client before the final error. The failure is logged now, because
+		// the client may disconnect instead of responding.
+		authFailed(r, err)
 	case err != nil:
 		after := authFailed(r, err)
 		return r.respondLater(func() bool { return false }, func(ctx context.Context) (wire.Message, error) {

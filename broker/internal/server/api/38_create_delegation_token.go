@@ -19,6 +19,7 @@ func createDelegationToken(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.CreateDelegationTokenResponse{
 		ErrorCode: tokenErrorCode(r.id), PrincipalType: "User", PrincipalName: r.id.User(),
 		TokenRequesterPrincipalType: "User", TokenRequesterPrincipalName: r.id.User(),

@@ -17,6 +17,7 @@ func deleteGroups(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.DeleteGroupsResponse)
 	deleted := map[string]*partition.Future{}
 	for _, id := range uniqueNames(req.GroupIDs) {
@@ -36,6 +37,7 @@ func deleteGroups(r *request) (listen.Pending, error) {
 		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err),
 			ErrorMessage: message(err)})
 	}
+
 	ready := func() bool {
 		for _, f := range deleted {
 			if !f.Ready() {
@@ -44,6 +46,8 @@ func deleteGroups(r *request) (listen.Pending, error) {
 		}
 		return true
 	}
+
+	// If replication times out, only the deletions without a reported outcome get the timeout error.
 	reported := map[string]bool{}
 	return r.respondAfterReplication(ready, func(ctx context.Context) (wire.Message, error) {
 		for i := range resp.Results {

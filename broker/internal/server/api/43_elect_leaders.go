@@ -12,11 +12,13 @@ import (
 
 var errElection = errors.New("the election type must be 0 (preferred) or 1 (unclean)")
 
+// electLeaders runs preferred or unclean leader elections for the requested partitions, or for all.
 func electLeaders(r *request) (listen.Pending, error) {
 	var req wire.ElectLeadersRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.ElectLeadersResponse)
 	reqErr := r.authorizeCluster(acl.Alter)
 	if reqErr == nil && req.ElectionType != wire.ElectionPreferred && req.ElectionType != wire.ElectionUnclean {
@@ -34,7 +36,9 @@ func electLeaders(r *request) (listen.Pending, error) {
 		}
 		return r.respond(resp), nil
 	}
-	requested, all := req.Topics, req.Topics == nil
+
+	requested := req.Topics
+	all := req.Topics == nil
 	if all {
 		for _, t := range r.s.Topics.All() {
 			in := wire.ElectLeadersRequestTopic{Name: t.Name}
@@ -44,10 +48,14 @@ func electLeaders(r *request) (listen.Pending, error) {
 			requested = append(requested, in)
 		}
 	}
-	errs, err := holdElections(r, requested, req.ElectionType == wire.ElectionUnclean)
+
+	errs, err := runElections(r, requested, req.ElectionType == wire.ElectionUnclean)
 	if err != nil {
-		return nil, err // retried with the current controller
+		// If this broker is no longer the controller, the request is retried with the current one.
+		return nil, err
 	}
+
+	// errs has one result for each requested partition, in the same order.
 	for _, in := range requested {
 		out := wire.ElectLeadersResponseTopic{Name: in.Name}
 		for _, p := range in.Partitions {
@@ -56,8 +64,9 @@ func electLeaders(r *request) (listen.Pending, error) {
 			if err == nil && req.ElectionType == wire.ElectionUnclean {
 				r.auditChange("unclean leader election", "topic", in.Name, "partition", p)
 			}
+			// A request for all partitions omits those that need no election.
 			if all && (errors.Is(err, errElected) || errors.Is(err, decisions.ErrNoElection)) {
-				continue // a request for all partitions omits those that need no election
+				continue
 			}
 			out.Partitions = append(out.Partitions,
 				wire.ElectLeadersResponsePartition{PartitionIndex: p, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
@@ -69,8 +78,8 @@ func electLeaders(r *request) (listen.Pending, error) {
 	return r.respond(resp), nil
 }
 
-// holdElections runs the elections in request order, and returns each one's result.
-func holdElections(r *request, requested []wire.ElectLeadersRequestTopic, unclean bool) (errs []error, err error) {
+// runElections runs the elections in request order, and returns each one's result.
+func runElections(r *request, requested []wire.ElectLeadersRequestTopic, unclean bool) (errs []error, err error) {
 	var all []controller.Election
 	for _, in := range requested {
 		for _, p := range in.Partitions {

@@ -22,10 +22,12 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	times := map[topics.Resource]int{}
 	for _, in := range req.Resources {
 		times[resourceOf(in.ResourceType, in.ResourceName)]++
 	}
+
 	resp := new(wire.IncrementalAlterConfigsResponse)
 	for _, in := range req.Resources {
 		to := resourceOf(in.ResourceType, in.ResourceName)
@@ -45,13 +47,15 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 }
 
 func incrementalAlterOne(r *request, to topics.Resource, configs []wire.IncrementalAlterConfigsRequestConfig, validateOnly bool) error {
-	changes, deadLetterTopic := make([]config.Change, len(configs)), ""
+	changes := make([]config.Change, len(configs))
+	deadLetterTopic := ""
 	for i, c := range configs {
 		changes[i] = config.Change{Name: c.Name, Op: config.Op(c.ConfigOperation), Value: c.Value}
 		if c.Name == topics.DeadLetterTopic && changes[i].Op == config.OpSet {
 			deadLetterTopic = deref(c.Value)
 		}
 	}
+
 	if err := checkOwnDeadLetterTopic(r, to, deadLetterTopic); err != nil {
 		return err
 	}
@@ -71,13 +75,14 @@ func remoteLists(r *request, of topics.Resource, changes []config.Change) (map[s
 	if !other {
 		return nil, nil
 	}
-	set, err := r.s.Topics.Configs.Describe(of, nil)
+
+	dynamic, err := r.s.Topics.Configs.Describe(of, nil)
 	if err != nil {
 		return nil, err
 	}
 	one := wire.DescribeConfigsRequestResource{ResourceType: int8(of.Kind), ResourceName: of.Name}
 	for _, c := range changes {
-		known := slices.ContainsFunc(set, func(e config.Entry) bool { return e.Name == c.Name })
+		known := slices.ContainsFunc(dynamic, func(e config.Entry) bool { return e.Name == c.Name })
 		if !known && (c.Op == config.OpAppend || c.Op == config.OpSubtract) {
 			one.ConfigurationKeys = append(one.ConfigurationKeys, c.Name)
 		}
@@ -85,20 +90,22 @@ func remoteLists(r *request, of topics.Resource, changes []config.Change) (map[s
 	if len(one.ConfigurationKeys) == 0 {
 		return nil, nil
 	}
+
 	const version = 4
 	var got wire.DescribeConfigsResponse
 	if err := askBroker(r.ctx, r, id, version,
 		&wire.DescribeConfigsRequest{Resources: []wire.DescribeConfigsRequestResource{one}}, &got); err != nil {
 		return nil, fmt.Errorf("%w: %w; set the whole list instead", errList, err)
 	}
+
 	lists := map[string]string{}
 	for _, result := range got.Results {
 		if result.ErrorCode != wire.CodeNone {
 			return nil, fmt.Errorf("%w: broker %d returned %v; set the whole list instead", errList, id, result.ErrorCode)
 		}
-		for _, is := range result.Configs {
-			if is.Value != nil && slices.Contains(one.ConfigurationKeys, is.Name) {
-				lists[is.Name] = *is.Value
+		for _, setting := range result.Configs {
+			if setting.Value != nil && slices.Contains(one.ConfigurationKeys, setting.Name) {
+				lists[setting.Name] = *setting.Value
 			}
 		}
 	}

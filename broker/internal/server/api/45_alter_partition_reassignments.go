@@ -13,17 +13,24 @@ func alterPartitionReassignments(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.AlterPartitionReassignmentsResponse{AllowReplicationFactorChange: req.AllowReplicationFactorChange}
 	denied := r.authorizeCluster(acl.Alter)
 	resp.ErrorCode, resp.ErrorMessage = r.s.codeOf(denied), message(denied)
-	resp.AllowReplicationFactorChange = resp.AllowReplicationFactorChange || denied != nil // Kafka's default
+
+	// A denied request gets Kafka's default for this field, which is true.
+	resp.AllowReplicationFactorChange = resp.AllowReplicationFactorChange || denied != nil
+
 	var errs []error
 	if denied == nil {
 		var err error
-		if errs, err = reassign(r, &req); err != nil {
-			return nil, err // retried with the current controller
+		errs, err = reassign(r, &req)
+		if err != nil {
+			// If this broker is no longer the controller, the request is retried with the current one.
+			return nil, err
 		}
 	}
+
 	for _, in := range req.Topics {
 		out := wire.AlterPartitionReassignmentsResponseTopic{Name: in.Name}
 		for _, p := range in.Partitions {
@@ -49,6 +56,7 @@ func reassign(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs []
 		}
 	}
 	errs, err = r.s.admin.Reassign(r.ctx, all, controller.ReassignOptions{KeepFactor: !req.AllowReplicationFactorChange, Planned: req.Planned})
+
 	moved := 0
 	for _, refused := range errs {
 		if refused == nil {

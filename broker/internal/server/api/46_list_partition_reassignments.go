@@ -15,9 +15,11 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorizeCluster(acl.Describe); denied != nil {
 		return r.respond(&wire.ListPartitionReassignmentsResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
+
 	resp := new(wire.ListPartitionReassignmentsResponse)
 	image := r.s.Store.Image()
 	reassigning := map[string][]int32{}
@@ -25,6 +27,7 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 		name := image.ByID.Get(p.Topic).Name
 		reassigning[name] = append(reassigning[name], p.Index)
 	}
+
 	show := func(topic string, only map[int32]bool) {
 		out := wire.ListPartitionReassignmentsResponseTopic{Name: topic}
 		for _, n := range reassigning[topic] {
@@ -38,6 +41,7 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 			resp.Topics = append(resp.Topics, out)
 		}
 	}
+
 	if req.Topics == nil {
 		for _, name := range slices.Sorted(maps.Keys(reassigning)) {
 			show(name, nil)
@@ -52,7 +56,8 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 	return r.respond(resp), nil
 }
 
-// The controller responds, because a lagging broker would report a new reassignment as complete. Only an empty list,
-// from which a client concludes that, waits for propagation.
+// reassignmentsForwarding sends ListPartitionReassignments to the controller, because a lagging broker would report a
+// new reassignment as complete. A client concludes from an empty list that its reassignments are complete, so only that
+// response waits until the other brokers have the metadata.
 var reassignmentsForwarding = forwarding{route: controllerIfAny, retry: neverRetried, ambiguity: unambiguous,
 	propagates: func(m wire.Message) bool { return len(m.(*wire.ListPartitionReassignmentsResponse).Topics) == 0 }}

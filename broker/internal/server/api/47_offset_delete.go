@@ -15,6 +15,7 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	err := r.authorize(acl.Delete, acl.Group, req.GroupID)
 	if err == nil {
 		err = checkGroupID(req.GroupID)
@@ -22,6 +23,7 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(&wire.OffsetDeleteResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
+
 	resp, all, slots := prepareOffsetDelete(r, &req)
 	done := partition.NewFuture()
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
@@ -32,6 +34,7 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(&wire.OffsetDeleteResponse{ErrorCode: r.s.groupCode(err)}), nil
 	}
+
 	r.auditOffsetDelete(req.GroupID, all, errs)
 	for i, err := range errs {
 		slots[i].ErrorCode = r.s.codeOf(err)

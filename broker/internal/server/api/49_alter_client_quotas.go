@@ -11,11 +11,13 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// alterClientQuotas sets and removes quotas. Each entity has its own result.
 func alterClientQuotas(r *request) (listen.Pending, error) {
 	var req wire.AlterClientQuotasRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	changes := make([]meta.QuotaChange, len(req.Entries))
 	resp := &wire.AlterClientQuotasResponse{Entries: make([]wire.AlterClientQuotasResponseEntry, len(req.Entries))}
 	for i, e := range req.Entries {
@@ -27,12 +29,14 @@ func alterClientQuotas(r *request) (listen.Pending, error) {
 			changes[i].Ops = append(changes[i].Ops, quota.Change{Key: op.Key, Value: op.Value, Remove: op.Remove})
 		}
 	}
+
 	if denied := r.authorizeCluster(acl.AlterConfigs); denied != nil {
 		for i := range resp.Entries {
 			resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage = r.s.codeOf(denied), message(denied)
 		}
 		return r.respond(resp), nil
 	}
+
 	for i, err := range r.s.Store.AlterQuotas(r.ctx, changes, req.ValidateOnly) {
 		resp.Entries[i].ErrorCode, resp.Entries[i].ErrorMessage = r.s.codeOf(err), message(err)
 		if err == nil && !req.ValidateOnly {

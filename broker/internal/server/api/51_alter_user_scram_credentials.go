@@ -17,6 +17,7 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	var upserts []meta.ScramUpsert
 	for _, u := range req.Upsertions {
 		upserts = append(upserts, meta.ScramUpsert{
@@ -28,6 +29,7 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 	for _, d := range req.Deletions {
 		deletes = append(deletes, meta.ScramKey{User: d.Name, Mechanism: meta.Mechanism(d.Mechanism)})
 	}
+
 	resp := new(wire.AlterUserSCRAMCredentialsResponse)
 	if denied := r.authorizeCluster(acl.Alter); denied != nil {
 		var users []string
@@ -43,6 +45,7 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 		}
 		return r.respond(resp), nil
 	}
+
 	for _, done := range r.s.Store.Users().Alter(r.ctx, upserts, deletes) {
 		if done.Err == nil {
 			r.auditChange("credentials altered", "user", done.User)
@@ -55,7 +58,7 @@ func alterUserScramCredentials(r *request) (listen.Pending, error) {
 }
 
 func retryAlterUserScramCredentials(_, partial wire.Message) mergeFunc {
-	// all valid changes are applied together
+	// The controller applies all valid changes together, so the whole request is retried.
 	results := partial.(*wire.AlterUserSCRAMCredentialsResponse).Results
 	return retryWhole(slices.ContainsFunc(results, func(r wire.AlterUserSCRAMCredentialsResponseResult) bool {
 		return r.ErrorCode == wire.CodeNotController

@@ -14,6 +14,7 @@ func describeQuorum(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorizeCluster(acl.Describe); denied != nil {
 		return r.respond(&wire.DescribeQuorumResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
@@ -23,7 +24,8 @@ func describeQuorum(r *request) (listen.Pending, error) {
 		out := wire.DescribeQuorumResponseTopic{Name: in.Name}
 		for _, p := range in.Partitions {
 			if found && in.Name == topics.MetadataTopic && p.PartitionIndex == 0 {
-				continue // a duplicate
+				// The quorum is described only once, however often the request names it.
+				continue
 			}
 			q := wire.DescribeQuorumResponsePartition{PartitionIndex: p.PartitionIndex}
 			if in.Name != topics.MetadataTopic || p.PartitionIndex != 0 {
@@ -38,6 +40,7 @@ func describeQuorum(r *request) (listen.Pending, error) {
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
+
 	if found {
 		for _, n := range r.s.metadata.brokers(r.id.Listener, true) {
 			resp.Nodes = append(resp.Nodes, wire.DescribeQuorumResponseNode{
@@ -48,7 +51,8 @@ func describeQuorum(r *request) (listen.Pending, error) {
 	return r.respond(resp), nil
 }
 
-// A progress report exists to show lag, so it does not wait for propagation. A broker that has lost the leadership
-// serves the client's next request itself once it knows that there is no leader.
+// quorumForwarding sends DescribeQuorum to the quorum leader. The response exists to show lag, so it does not wait for
+// propagation. A broker that loses the leadership meanwhile closes the connection. It serves the client's next request
+// itself once it knows that there is no leader.
 var quorumForwarding = forwarding{route: controllerIfAny, retry: neverRetried, ambiguity: unambiguous,
 	propagates: func(wire.Message) bool { return false }, deposedCloses: true, pooled: true}

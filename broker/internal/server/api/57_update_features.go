@@ -15,13 +15,16 @@ func updateFeatures(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if denied := r.authorizeCluster(acl.Alter); denied != nil {
 		return r.respond(&wire.UpdateFeaturesResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
+
 	updates := make([]meta.FeatureUpdate, len(req.FeatureUpdates))
 	var err error
 	for i, u := range req.FeatureUpdates {
 		updates[i] = meta.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Type: meta.Upgrade(u.UpgradeType)}
+		// Version 0 has a flag in place of the upgrade type.
 		if r.version == 0 {
 			updates[i].Type = meta.UpgradeOnly
 			if u.AllowDowngrade {
@@ -32,6 +35,7 @@ func updateFeatures(r *request) (listen.Pending, error) {
 			err = fmt.Errorf("%w: %s level %d; this broker supports at most %d", meta.ErrFeature, u.Feature, u.MaxVersionLevel, highest)
 		}
 	}
+
 	if err == nil {
 		err = r.s.Store.UpdateFeatures(r.ctx, updates, req.ValidateOnly)
 	}
@@ -39,6 +43,7 @@ func updateFeatures(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(resp), nil
 	}
+
 	for _, u := range updates {
 		if !req.ValidateOnly {
 			r.auditChange("feature level set", "feature", u.Name, "level", u.Level)

@@ -8,11 +8,13 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// describeCluster returns the cluster ID, the controller and the brokers.
 func describeCluster(r *request) (listen.Pending, error) {
 	var req wire.DescribeClusterRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.DescribeClusterResponse)
 	resp.Default()
 	switch req.EndpointType {
@@ -26,18 +28,23 @@ func describeCluster(r *request) (listen.Pending, error) {
 			message(fmt.Errorf("unknown endpoint type %d", req.EndpointType))
 		return r.respond(resp), nil
 	}
+
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
-	brokers, outdated := r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers), withoutRetryChecks(r.s.Store.Image())
+	brokers := r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers)
+	outdated := withoutRetryChecks(r.s.Store.Image())
 	for _, n := range brokers {
+		// Without a controller an unreachable broker cannot be fenced, so it is only reported as fenced.
 		if r.s.metadata.unreachable(n.id) {
-			if n.fenced = true; !req.IncludeFencedBrokers {
+			n.fenced = true
+			if !req.IncludeFencedBrokers {
 				continue
 			}
 		}
 		resp.Brokers = append(resp.Brokers, wire.DescribeClusterResponseBroker{BrokerID: n.id, Host: n.host,
 			Port: n.port, Rack: n.rack, IsFenced: n.fenced, ChecksRetries: req.ChecksRetries && !slices.Contains(outdated, n.id)})
 	}
+
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = r.clusterOperations()
 	}

@@ -19,6 +19,7 @@ func describeProducers(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.DescribeProducersResponse{Topics: make([]wire.DescribeProducersResponseTopic, len(req.Topics))}
 	repeat := repeated[group.TopicPartition]()
 	for i, t := range req.Topics {
@@ -27,10 +28,13 @@ func describeProducers(r *request) (listen.Pending, error) {
 		out := &resp.Topics[i]
 		out.Name = t.Name
 		out.Partitions = make([]wire.DescribeProducersResponsePartition, len(t.PartitionIndexes))
-		denied := topics.CheckName(t.Name) // before authorization, as in Kafka; it reveals nothing
+
+		// As in Kafka, the name is validated before authorization. An invalid name reveals nothing.
+		denied := topics.CheckName(t.Name)
 		if denied == nil {
 			denied = r.authorize(acl.Read, acl.Topic, t.Name)
 		}
+
 		topic := r.s.Topics.Topic(t.Name)
 		for j, index := range t.PartitionIndexes {
 			part := &out.Partitions[j]
@@ -44,6 +48,7 @@ func describeProducers(r *request) (listen.Pending, error) {
 				part.ErrorCode, part.ErrorMessage = r.s.codeOf(err), message(err)
 				continue
 			}
+
 			part.ActiveProducers = producersOf(p)
 			one := []wire.DescribeProducersResponseTopic{{Partitions: out.Partitions[j : j+1]}}
 			if err := r.admitListed(&wire.DescribeProducersResponse{Topics: one}); err != nil {
@@ -78,6 +83,7 @@ func lastTimestamp(p *partition.Partition, s engine.ProducerState) int64 {
 	if err != nil {
 		return -1
 	}
+
 	defer span.Release()
 	b, err := span.AppendTo(nil)
 	if err != nil {

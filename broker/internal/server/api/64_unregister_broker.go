@@ -13,11 +13,13 @@ func unregisterBroker(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	err := r.authorizeCluster(acl.Alter)
 	if err == nil {
-		if err = r.s.admin.Unregister(r.ctx, req.BrokerID); err == nil {
-			r.auditChange("broker unregistered", "broker", req.BrokerID)
-		}
+		err = r.s.admin.Unregister(r.ctx, req.BrokerID)
+	}
+	if err == nil {
+		r.auditChange("broker unregistered", "broker", req.BrokerID)
 	}
 	return r.respond(&wire.UnregisterBrokerResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

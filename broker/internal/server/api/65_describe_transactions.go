@@ -7,11 +7,13 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// describeTransactions describes each transaction. It omits the topics that the client may not describe.
 func describeTransactions(r *request) (listen.Pending, error) {
 	var req wire.DescribeTransactionsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.DescribeTransactionsResponse)
 	for _, id := range uniqueNames(req.TransactionalIDs) {
 		out := wire.DescribeTransactionsResponseTransaction{TransactionalID: id}
@@ -29,6 +31,7 @@ func describeTransactions(r *request) (listen.Pending, error) {
 			resp.TransactionStates = append(resp.TransactionStates, out)
 			continue
 		}
+
 		out.TransactionState, out.TransactionTimeoutMs, out.TransactionStartTimeMs = d.State.String(), d.TimeoutMs, d.StartedMs
 		out.ProducerID, out.ProducerEpoch = int64(d.ID), int16(d.Epoch)
 		for _, p := range d.Partitions {
@@ -41,6 +44,7 @@ func describeTransactions(r *request) (listen.Pending, error) {
 			last := &out.Topics[len(out.Topics)-1]
 			last.Partitions = append(last.Partitions, p.Partition)
 		}
+
 		one := []wire.DescribeTransactionsResponseTransaction{out}
 		if err := r.admitListed(&wire.DescribeTransactionsResponse{TransactionStates: one}); err != nil {
 			out.ErrorCode, out.Topics = r.s.codeOf(err), nil

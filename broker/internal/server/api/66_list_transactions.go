@@ -11,11 +11,13 @@ import (
 // listedTransactionBytes estimates the memory of one transactional ID in a response.
 const listedTransactionBytes = 128
 
+// listTransactions lists the transactions that this broker coordinates and the client may describe.
 func listTransactions(r *request) (listen.Pending, error) {
 	var req wire.ListTransactionsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	f := txn.Filter{States: req.StateFilters, MinDurationMs: -1, Pattern: deref(req.TransactionalIDPattern)}
 	if r.version >= 1 {
 		f.MinDurationMs = req.DurationFilterMs
@@ -24,6 +26,8 @@ func listTransactions(r *request) (listen.Pending, error) {
 		f.ProducerIDs = append(f.ProducerIDs, batch.ProducerID(id))
 	}
 	f.Allowed = func(id string) bool { return r.allowed(acl.Describe, acl.TransactionalID, id) }
+
+	// Max is one more than fits into the request's memory, so a listing that reaches it is too large.
 	f.Max = r.largest()/listedTransactionBytes + 1
 	local, loading := r.s.Txns.Local.All(r.ctx)
 	all, unknown, err := txn.List(local, f)
@@ -33,6 +37,7 @@ func listTransactions(r *request) (listen.Pending, error) {
 	if len(all) == f.Max {
 		all, err = nil, r.refuseListing()
 	}
+
 	resp := &wire.ListTransactionsResponse{ErrorCode: r.s.codeOf(err), UnknownStateFilters: unknown}
 	resp.TransactionStates = make([]wire.ListTransactionsResponseTransaction, 0, len(all))
 	for _, t := range all {

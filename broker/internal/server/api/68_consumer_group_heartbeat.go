@@ -21,9 +21,12 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if req.GroupID == "" || req.InstanceID != nil && *req.InstanceID == "" { // Kafka uses INVALID_REQUEST for this key only
+
+	// Kafka rejects an empty ID in this request with INVALID_REQUEST, not with INVALID_GROUP_ID.
+	if req.GroupID == "" || (req.InstanceID != nil && *req.InstanceID == "") {
 		return r.respond(&wire.ConsumerGroupHeartbeatResponse{ErrorCode: wire.CodeInvalidRequest, ErrorMessage: message(errEmptyID)}), nil
 	}
+
 	denied := r.authorize(acl.Read, acl.Group, req.GroupID)
 	for _, t := range req.SubscribedTopicNames {
 		if denied == nil {
@@ -33,6 +36,7 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 	if denied != nil {
 		return r.respond(&wire.ConsumerGroupHeartbeatResponse{ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}), nil
 	}
+
 	h := consumer.Heartbeat{
 		Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch, Rack: req.RackID, RebalanceMs: req.RebalanceTimeoutMs,
 		Topics: req.SubscribedTopicNames, HasTopics: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex,
@@ -47,6 +51,7 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 			h.Owned = append(h.Owned, assign.TopicPartition{Topic: t.TopicID, Partition: p})
 		}
 	}
+
 	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
 		return r.respond(consumerHeartbeatResponse(r.s, group.HeartbeatResult{Err: err})), nil
@@ -64,7 +69,7 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 // topicVisibility limits a regex subscription to the topics that the client may describe.
 type topicVisibility struct{ of *acl.View }
 
-// Sees implements consumer.Sight.
+// Allows implements consumer.TopicFilter.
 func (s topicVisibility) Allows(topic string) bool {
 	return s.of.Allows(acl.Describe, acl.Topic, topic)
 }

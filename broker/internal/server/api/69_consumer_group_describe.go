@@ -18,6 +18,7 @@ func consumerGroupDescribe(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	ids := uniqueNames(req.GroupIDs)
 	resp := &wire.ConsumerGroupDescribeResponse{Groups: make([]wire.ConsumerGroupDescribeResponseGroup, len(ids))}
 	for i, id := range ids {
@@ -44,6 +45,7 @@ func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeRes
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
 		return out
 	}
+
 	g, err := awaitCoordinator(r, r.s.Groups, id)
 	var d group.ConsumerDescription
 	if err == nil {
@@ -57,6 +59,7 @@ func describeConsumers(r *request, id string) (out wire.ConsumerGroupDescribeRes
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(denied), message(denied)
 		return out
 	}
+
 	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, d.Assignor
 	out.Members = make([]wire.ConsumerGroupDescribeResponseMember, len(d.Members))
 	for i, m := range d.Members {

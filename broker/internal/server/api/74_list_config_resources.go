@@ -19,6 +19,7 @@ func listConfigResources(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.ListConfigResourcesResponse)
 	if denied := r.authorizeCluster(acl.DescribeConfigs); denied != nil {
 		resp.ErrorCode = r.s.codeOf(denied)

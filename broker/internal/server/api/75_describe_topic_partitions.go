@@ -20,12 +20,13 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := new(wire.DescribeTopicPartitionsResponse)
 	from := wire.DescribeTopicPartitionsCursor{}
 	if req.Cursor != nil {
 		from = *req.Cursor
 		at := wire.DescribeTopicPartitionsRequestTopic{Name: from.TopicName}
-		if from.PartitionIndex < 0 || len(req.Topics) > 0 && !slices.Contains(req.Topics, at) {
+		if from.PartitionIndex < 0 || (len(req.Topics) > 0 && !slices.Contains(req.Topics, at)) {
 			for _, t := range req.Topics {
 				resp.Topics = append(resp.Topics,
 					wire.DescribeTopicPartitionsResponseTopic{Name: &t.Name, ErrorCode: r.s.codeOf(errCursor),
@@ -34,7 +35,9 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 			return r.respond(resp), nil
 		}
 	}
+
 	names := namesFrom(r, req.Topics, from.TopicName)
+	// A page has at least one partition, so that the client always makes progress.
 	left := max(min(int(req.ResponsePartitionLimit), r.s.Limits.PagePartitions), 1)
 	for _, name := range names {
 		first := 0
@@ -45,6 +48,7 @@ func describeTopicPartitions(r *request) (listen.Pending, error) {
 			resp.NextCursor = &wire.DescribeTopicPartitionsCursor{TopicName: name}
 			break
 		}
+
 		out, next := pageOf(r, name, first, left)
 		resp.Topics = append(resp.Topics, out)
 		left -= len(out.Partitions)
@@ -82,17 +86,19 @@ func pageOf(r *request, name string, first, limit int) (out wire.DescribeTopicPa
 		out.ErrorCode = r.s.codeOf(denied)
 		return out, 0
 	}
+
 	out.TopicAuthorizedOperations = r.operations(acl.Topic, name)
 	t := r.s.Topics.Topic(name)
 	if t == nil {
-		// distinguishes an invalid name from an unknown one
+		// The error of Describe distinguishes an invalid name from an unknown one.
 		_, err := r.s.Topics.Configs.Describe(topics.Resource{Kind: topics.TopicResource, Name: name}, nil)
 		if err == nil {
-			err = noTopic(name) // just created
+			err = noTopic(name) // The topic was created after the lookup.
 		}
 		out.ErrorCode = r.s.codeOf(err)
 		return out, 0
 	}
+
 	full := r.s.metadata.describe(t)
 	out.TopicID, out.IsInternal = full.TopicID, full.IsInternal
 	first = min(first, len(full.Partitions))

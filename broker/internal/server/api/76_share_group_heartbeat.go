@@ -34,18 +34,22 @@ func shareGroupHeartbeat(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	response := func(a group.HeartbeatResult) wire.Message {
 		return (*wire.ShareGroupHeartbeatResponse)(consumerHeartbeatResponse(r.s, a))
 	}
+
 	err := r.authorize(acl.Read, acl.Group, req.GroupID)
 	for _, t := range req.SubscribedTopicNames {
 		if err == nil {
 			err = r.authorize(acl.Describe, acl.Topic, t)
 		}
 	}
-	if err = cmp.Or(err, r.s.checkShareVersion()); err == nil && req.GroupID == "" {
+	err = cmp.Or(err, r.s.checkShareVersion())
+	if err == nil && req.GroupID == "" {
 		err = errEmptyShareGroupID
 	}
+
 	var g *group.Coordinator
 	if err == nil {
 		g, err = r.s.Groups.Get(r.ctx, req.GroupID)
@@ -53,11 +57,13 @@ func shareGroupHeartbeat(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(response(group.HeartbeatResult{Err: err})), nil
 	}
+
 	reply := g.Shares.Heartbeat(req.GroupID, share.Heartbeat{Member: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 		Topics: req.SubscribedTopicNames, ClientID: r.client, ClientHost: r.clientHost(), Holder: r.holder})
 	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
-		if a.Value.Err = a.Err; err == nil && a.Err == nil && r.mayHaveMoved(ctx, req.GroupID) {
+		a.Value.Err = a.Err
+		if err == nil && a.Err == nil && r.mayHaveMoved(ctx, req.GroupID) {
 			a.Value.Err = coordinators.ErrNotCoordinator
 		}
 		return response(a.Value), err

@@ -13,6 +13,7 @@ func shareGroupDescribe(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	ids := uniqueNames(req.GroupIDs)
 	resp := &wire.ShareGroupDescribeResponse{Groups: make([]wire.ShareGroupDescribeResponseGroup, len(ids))}
 	for i, id := range ids {
@@ -43,6 +44,7 @@ func describeShareGroup(r *request, out *wire.ShareGroupDescribeResponseGroup) e
 	if err != nil {
 		return err
 	}
+
 	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, d.Assignor
 	for _, m := range d.Members {
 		out.Members = append(out.Members, wire.ShareGroupDescribeResponseMember{

@@ -12,11 +12,13 @@ import (
 
 var errOtherCluster = errors.New("the request is for another cluster")
 
+// addRaftVoter makes a broker a voter of the metadata quorum.
 func addRaftVoter(r *request) (listen.Pending, error) {
 	var req wire.AddRaftVoterRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	err := checkVoterChange(r, req.ClusterID)
 	if err == nil {
 		err = r.s.admin.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))

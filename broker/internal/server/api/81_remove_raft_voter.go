@@ -6,16 +6,19 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// removeRaftVoter removes a broker from the voters of the metadata quorum.
 func removeRaftVoter(r *request) (listen.Pending, error) {
 	var req wire.RemoveRaftVoterRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	err := checkVoterChange(r, req.ClusterID)
 	if err == nil {
-		if err = r.s.admin.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID)); err == nil {
-			r.auditChange("voter removed", "broker", req.VoterID)
-		}
+		err = r.s.admin.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
+	}
+	if err == nil {
+		r.auditChange("voter removed", "broker", req.VoterID)
 	}
 	return r.respond(&wire.RemoveRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

@@ -23,6 +23,7 @@ func describeShareGroupOffsets(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	groups := distinct(req.Groups, func(g wire.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	resp := &wire.DescribeShareGroupOffsetsResponse{Groups: make([]wire.DescribeShareGroupOffsetsResponseGroup, len(groups))}
 	lags := shareLags{}
@@ -35,12 +36,15 @@ func describeShareGroupOffsets(r *request) (listen.Pending, error) {
 			out.ErrorCode, out.ErrorMessage, out.Topics = r.s.codeOf(err), message(err), nil
 		}
 	}
+
+	// The lag field exists from version 1.
 	if r.version >= 1 {
 		lags.fill(r)
 	}
 	return r.respond(resp), nil
 }
 
+// describeShareOffsets returns one group's start offsets. It adds their lag fields to lags, which fills them in later.
 func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestGroup,
 	lags shareLags) (all []wire.DescribeShareGroupOffsetsResponseTopic, err error) {
 	g, err := r.shareCoordinator(acl.Describe, req.GroupID)
@@ -53,6 +57,7 @@ func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestG
 	if err != nil && !errors.Is(err, group.ErrNotFound) {
 		return nil, err
 	}
+
 	image := g.Image()
 	if req.Topics == nil {
 		req.Topics = visibleShareTopics(r, image, offsets)
@@ -61,6 +66,7 @@ func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestG
 	for _, o := range offsets {
 		byPartition[o.TopicPartition] = o
 	}
+
 	for _, t := range req.Topics {
 		out := wire.DescribeShareGroupOffsetsResponseTopic{Name: t.Name,
 			Partitions: make([]wire.DescribeShareGroupOffsetsResponsePartition, len(t.Partitions))}
@@ -73,7 +79,7 @@ func describeShareOffsets(r *request, req wire.DescribeShareGroupOffsetsRequestG
 			*p = wire.DescribeShareGroupOffsetsResponsePartition{PartitionIndex: index, StartOffset: share.Unresolved,
 				Lag: -1, ErrorCode: r.s.codeOf(denied), ErrorMessage: message(denied)}
 			if o, ok := byPartition[consumer.TopicPartition{Topic: out.TopicID, Partition: index}]; ok && o.Start != share.Unresolved {
-				p.StartOffset, p.LeaderEpoch = o.Start, max(o.LeaderEpoch, 0) // Kafka's default is 0
+				p.StartOffset, p.LeaderEpoch = o.Start, max(o.LeaderEpoch, 0) // Kafka's default epoch is 0.
 				at := group.TopicPartition{Topic: t.Name, Partition: index}
 				lags[at] = append(lags[at], shareLag{o.Start + o.Finished, &p.Lag})
 				if req.Details != nil {
@@ -141,6 +147,7 @@ func (l shareLags) fill(r *request) {
 				wire.ListOffsetsRequestTopic{Name: at.Topic, Partitions: []wire.ListOffsetsRequestPartition{query}})
 		}
 	}
+
 	var wg sync.WaitGroup
 	for leader, req := range remote {
 		wg.Go(func() { l.askLeader(r, leader, req) })

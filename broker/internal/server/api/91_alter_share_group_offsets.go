@@ -22,13 +22,16 @@ func alterShareGroupOffsets(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	refusal := func(err error) wire.Message {
 		return &wire.AlterShareGroupOffsetsResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 	}
 	g, err := r.shareCoordinator(acl.Read, req.GroupID)
-	if err = cmp.Or(err, r.s.checkShareVersion()); err != nil {
+	err = cmp.Or(err, r.s.checkShareVersion())
+	if err != nil {
 		return r.respond(refusal(err)), nil
 	}
+
 	resp := new(wire.AlterShareGroupOffsetsResponse)
 	var all []share.Offset
 	var changed []string
@@ -56,7 +59,9 @@ func alterShareGroupOffsets(r *request) (listen.Pending, error) {
 	if len(all) == 0 {
 		return r.respond(resp), nil
 	}
-	reply, client := g.Shares.ResetOffsets(req.GroupID, all), r.caller
+
+	reply := g.Shares.ResetOffsets(req.GroupID, all)
+	client := r.caller
 	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		result, err := reply.Wait(ctx)
 		if err != nil || result.Err != nil {
@@ -75,8 +80,10 @@ func (r *request) shareTopic(g *group.Coordinator, name string) (id consumer.ID,
 	}
 	t, ok := g.Image().Topic(name)
 	if !ok {
-		r.catchUp() // the topic may have been created a moment ago
-		if t, ok = g.Image().Topic(name); !ok {
+		// The topic may have been created through another broker a moment ago.
+		r.catchUp()
+		t, ok = g.Image().Topic(name)
+		if !ok {
 			return id, 0, noTopic(name)
 		}
 	}

@@ -20,6 +20,7 @@ func deleteShareGroupOffsets(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	refusal := func(err error) wire.Message {
 		return &wire.DeleteShareGroupOffsetsResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 	}
@@ -27,18 +28,22 @@ func deleteShareGroupOffsets(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(refusal(err)), nil
 	}
+
 	resp := new(wire.DeleteShareGroupOffsetsResponse)
 	var ids []consumer.ID
-	var slots []int // of ids in resp.Topics
+	var slots []int // the index in resp.Topics of each ID
 	for i, t := range distinct(req.Topics, func(t wire.DeleteShareGroupOffsetsRequestTopic) string { return t.Name }) {
 		id, _, err := r.shareTopic(g, t.Name)
 		if err == nil {
-			ids, slots = append(ids, id), append(slots, i)
+			ids = append(ids, id)
+			slots = append(slots, i)
 		}
 		resp.Topics = append(resp.Topics,
 			wire.DeleteShareGroupOffsetsResponseTopic{Name: t.Name, TopicID: id, ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)})
 	}
-	reply, client := g.Shares.DeleteOffsets(req.GroupID, ids), r.caller
+
+	reply := g.Shares.DeleteOffsets(req.GroupID, ids)
+	client := r.caller
 	return r.respondLater(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		result, err := reply.Wait(ctx)
 		if err != nil || result.Err != nil {

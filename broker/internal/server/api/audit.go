@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Audit lines for requests that destroy data or move offsets. Handlers write them when the change is accepted, not when
-// the response is sent, so that a client cannot avoid the line by disconnecting.
+// This file writes the audit lines of requests that destroy data or move offsets. Handlers write them when the change
+// is accepted, not when the response is sent, so that a client cannot avoid the line by disconnecting.
 
 // auditList formats the first items of a list that may be very long.
 func auditList[T any](items []T, format func(T) string) string {

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/security/audit"
 	"github.com/streambus/streambus/wire"
@@ -73,7 +72,8 @@ func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule], groups bool) {
 	n := 0
 	for rule := range rules {
 		if reason := rule.Unmatchable(groups); reason != "" {
-			if n++; n <= maxLines {
+			n++
+			if n <= maxLines {
 				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", reason)
 			}
 		}
@@ -86,12 +86,15 @@ func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule], groups bool) {
 // caller is the sender of a request and its permissions. Unlike the request, it may be retained and passed to other
 // goroutines.
 type caller struct {
-	session    *session
-	id         *Identity
-	holder     string   // id.Holder
-	client     string   // client ID; may be empty
-	key        wire.Key // of the request
-	aclVersion uint64   // of view; 0: ACLs do not apply. A number, so that idle connections do not pin old snapshots
+	session *session
+	id      *Identity
+	holder  string // id.Holder
+	client  string // client ID; may be empty
+	key     wire.Key
+
+	// view holds the client's permissions, and aclVersion is the version of the ACLs from which it was built, or 0 if
+	// ACLs do not apply. The version is a number, not a pointer, so that idle connections do not pin old snapshots.
+	aclVersion uint64
 	view       *acl.View
 }
 
@@ -128,18 +131,19 @@ func (c *caller) allowed(o acl.Op, t acl.Type, name string) bool { return c.view
 // authorize returns an error if the client may not perform o on a resource, and audits the decision.
 func (c *caller) authorize(o acl.Op, t acl.Type, name string) error {
 	allowed := c.view.Allows(o, t, name)
-	if c.aclVersion == 0 || allowed && !c.session.s.Security.Audit.WantsAllowed() {
+	if c.aclVersion == 0 || (allowed && !c.session.s.Security.Audit.WantsAllowed()) {
 		return nil
 	}
+
 	explain := func() acl.Decision {
 		return c.authorizer().Set().Explain(c.id.Principal, c.id.Host, o, t, name, c.id.Groups...)
 	}
-	if act := (audit.Action{Op: o, Type: t, Name: name}); allowed {
+	act := audit.Action{Op: o, Type: t, Name: name}
+	if allowed {
 		c.session.s.Security.Audit.Allowed(c.actor(), c.key.String(), act, explain)
 		return nil
-	} else {
-		c.session.s.Security.Audit.Denied(c.actor(), c.key.String(), act, explain)
 	}
+	c.session.s.Security.Audit.Denied(c.actor(), c.key.String(), act, explain)
 	return denials[t]
 }
 
@@ -165,12 +169,18 @@ func (c *caller) authorizeTopic(o acl.Op, name []byte, id wire.UUID, byID bool) 
 	if c.unrestricted() {
 		return nil
 	}
-	var t *topics.Topic
+
 	if byID {
-		if t = c.session.s.Topics.ByID(meta.UUID(id)); t == nil {
+		t := c.session.s.Topics.ByID(meta.UUID(id))
+		if t == nil {
 			return nil
 		}
-	} else if t = c.session.s.Topics.TopicBytes(name); t == nil {
+		return c.authorize(o, acl.Topic, t.Name)
+	}
+
+	// An existing topic already has its name as a string, which saves the conversion.
+	t := c.session.s.Topics.TopicBytes(name)
+	if t == nil {
 		return c.authorize(o, acl.Topic, string(name))
 	}
 	return c.authorize(o, acl.Topic, t.Name)

@@ -34,7 +34,7 @@ func describeBucket(b Bucket) (entries []config.Entry) {
 		broker, topics = b.Status()
 	}
 	add := func(name string, v any) {
-		text, _ := json.Marshal(v) // these types cannot fail
+		text, _ := json.Marshal(v) // The types of package status always marshal.
 		entries = append(entries,
 			config.Entry{Def: &config.Def{Name: name}, Value: new(string(text)), Origin: config.FromDefault, ReadOnly: true})
 	}
@@ -48,7 +48,7 @@ func describeBucket(b Bucket) (entries []config.Entry) {
 // claimBucket handles a change of the bucket resource.
 func claimBucket(r *request, changes []wire.IncrementalAlterConfigsRequestConfig, validateOnly bool) error {
 	if len(changes) != 1 || changes[0].Name != status.ClaimKey || changes[0].Value == nil || validateOnly ||
-		*changes[0].Value != status.ClaimChecked && *changes[0].Value != status.ClaimForced {
+		(*changes[0].Value != status.ClaimChecked && *changes[0].Value != status.ClaimForced) {
 		return fmt.Errorf("%w: use `streambus bucket claim`", ErrClaim)
 	}
 	if r.s.Bucket == nil {

@@ -36,14 +36,16 @@ type clusterAdmin interface {
 
 // clusterState tells which brokers there are, and which of them are alive.
 type clusterState interface {
-	// These are as in peers.Detector.
+	// These methods are those of peers.Detector.
 	CatchUp(ctx context.Context)
 	CaughtUpWith(ctx context.Context, brokers []int32) bool
 	Probe(ctx context.Context, broker int32)
 	Suspected(broker int32) bool
 
-	cutOff() bool                  // peers.Peers.CutOff
-	unreachable(broker int32) bool // lifecycle.Lifecycle.Unreachable
+	// cutOff is peers.Peers.CutOff.
+	cutOff() bool
+	// unreachable is lifecycle.Lifecycle.Unreachable.
+	unreachable(broker int32) bool
 	// controller returns the active controller, or meta.NoBroker if none is known.
 	controller() int32
 	// brokers lists the brokers on a listener, sorted by ID. It includes fenced ones only if asked.
@@ -70,16 +72,21 @@ func (m member) Elect(ctx context.Context, all []controller.Election, unclean bo
 	if !unclean || t == nil || !topics.Managed(m.view.topics.Live().View(), t) || t.Replicas.At(0).Leader != meta.NoBroker {
 		return m.Controller.Elect(ctx, all, unclean)
 	}
+
 	refused := func(e controller.Election) bool { return e.Topic == t.Name }
 	errs, err := m.Controller.Elect(ctx, slices.DeleteFunc(slices.Clone(all), refused), unclean)
 	if err != nil {
 		return nil, err
 	}
+
+	// The controller's results are merged with the refusals, in the order of the request.
 	results := make([]error, len(all))
 	for i, e := range all {
-		if results[i] = topics.ErrManaged; !refused(e) {
-			results[i], errs = errs[0], errs[1:]
+		if refused(e) {
+			results[i] = topics.ErrManaged
+			continue
 		}
+		results[i], errs = errs[0], errs[1:]
 	}
 	return results, nil
 }
@@ -92,15 +99,18 @@ func (m member) checkReplicas(partition int32, brokers []int32) error {
 }
 
 func (m member) describeQuorum(ctx context.Context, now int64, q *wire.DescribeQuorumResponsePartition) error {
-	state, seats, err := m.Members(ctx)
+	state, replicas, err := m.Members(ctx)
 	if err != nil {
 		return err
 	}
-	end := slices.MaxFunc(seats, func(a, b controller.Member) int { return int(int64(a.End) - int64(b.End)) }).End
+
+	// A replica counts as caught up if its log is as long as the longest.
+	end := slices.MaxFunc(replicas, func(a, b controller.Member) int { return int(int64(a.End) - int64(b.End)) }).End
 	q.LeaderID, q.LeaderEpoch, q.HighWatermark = m.controller(), state.Epoch(), int64(state.Applied)
-	for _, s := range seats {
+	for _, s := range replicas {
+		// The replica's broker has not registered yet, or was unregistered.
 		if s.Broker == meta.NoBroker {
-			continue // not registered yet, or any more
+			continue
 		}
 		r := wire.DescribeQuorumResponseReplica{ReplicaID: s.Broker, ReplicaDirectoryID: wire.UUID(s.Directory),
 			LogEndOffset: int64(s.End), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
@@ -148,8 +158,8 @@ func (m member) coordinatorOf(topic *topics.Topic, key, listener string) (node, 
 	return nodeOf(b, listener)
 }
 
-// latestTopic prefers the metadata: this broker may not have opened the topic's replicas yet, or closed those of an older
-// topic with the same name.
+// latestTopic prefers the metadata to the open topics. This broker may not yet have opened the topic's replicas, or may
+// still have those of an older topic with the same name open.
 func (m member) latestTopic(name string) *topics.Topic {
 	t := m.view.topics.Topic(name)
 	if now := m.view.store.Image().Topics.Get(name); now != nil && (t == nil || t.ID != now.ID) {

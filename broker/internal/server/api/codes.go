@@ -35,7 +35,7 @@ var codes = []struct {
 	err  error
 	code wire.ErrorCode
 }{
-	{errNoPreferred, wire.CodePreferredLeaderNotAvailable}, // before the errors that it wraps
+	{errNoPreferred, wire.CodePreferredLeaderNotAvailable}, // This error must precede those that it wraps.
 	{errNoEligible, wire.CodeEligibleLeadersNotAvailable},
 	{ErrClaim, wire.CodePolicyViolation},
 	{ErrClaiming, wire.CodeOperationNotAttempted},
@@ -45,7 +45,7 @@ var codes = []struct {
 	{engine.ErrCorrupt, wire.CodeKafkaStorageError},
 	{tier.ErrStore, wire.CodeKafkaStorageError},
 	{topics.ErrOffline, wire.CodeKafkaStorageError},
-	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // retriable: the topic opens once the directory is removed
+	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // The client can retry: the topic opens once the directory is removed.
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},
 	{engine.ErrTooLarge, wire.CodeMessageTooLarge},
 	{engine.ErrOutOfOrderSequence, wire.CodeOutOfOrderSequenceNumber},
@@ -53,13 +53,13 @@ var codes = []struct {
 	{engine.ErrFencedProducer, wire.CodeInvalidProducerEpoch},
 	{engine.ErrFencedCoordinator, wire.CodeTransactionCoordinatorFenced},
 	{engine.ErrInvalidTxnState, wire.CodeInvalidTxnState},
-	{engine.ErrTooManyTransactions, wire.CodeNotEnoughReplicas}, // retriable: other transactions will end
-	{engine.ErrTooManyProducers, wire.CodeNotEnoughReplicas},    // retriable: other producers will expire
-	{engine.ErrClosed, wire.CodeNotLeaderOrFollower},            // deleted or shutting down; a metadata refresh shows which
+	{engine.ErrTooManyTransactions, wire.CodeNotEnoughReplicas}, // The client can retry: other transactions will end.
+	{engine.ErrTooManyProducers, wire.CodeNotEnoughReplicas},    // The client can retry: other producers will expire.
+	{engine.ErrClosed, wire.CodeNotLeaderOrFollower},            // A metadata refresh shows whether it was a deletion or a shutdown.
 	{partition.ErrClosed, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotLeader, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotEnoughReplicas, wire.CodeNotEnoughReplicas},
-	{coordinators.ErrNotCoordinator, wire.CodeCoordinatorNotAvailable}, // see coordinatorUnavailable
+	{coordinators.ErrNotCoordinator, wire.CodeCoordinatorNotAvailable}, // See coordinatorUnavailable.
 	{coordinators.ErrLoading, wire.CodeCoordinatorLoadInProgress},
 	{errUnsettled, wire.CodeOffsetNotAvailable},
 	{decisions.ErrFactor, wire.CodeInvalidReplicationFactor},
@@ -75,7 +75,7 @@ var codes = []struct {
 	{decisions.ErrVoterNotFound, wire.CodeVoterNotFound},
 	{decisions.ErrVoterChange, wire.CodeInvalidRequest},
 	{errOtherCluster, wire.CodeInconsistentClusterID},
-	{quorum.ErrUnknown, wire.CodeRequestTimedOut}, // must precede ErrNotController, which clients retry as not applied
+	{quorum.ErrUnknown, wire.CodeRequestTimedOut}, // This must precede ErrNotController, which clients retry as not applied.
 	{meta.ErrNotController, wire.CodeNotController},
 	{meta.ErrNoTopic, wire.CodeUnknownTopicOrPartition},
 	{partition.ErrFencedEpoch, wire.CodeFencedLeaderEpoch},
@@ -100,7 +100,7 @@ var codes = []struct {
 	{txn.ErrPattern, wire.CodeInvalidRegularExpression},
 	{txn.ErrNotAvailable, wire.CodeCoordinatorNotAvailable},
 	{txn.ErrTryAgain, wire.CodeNotEnoughReplicas},
-	{partition.ErrTxnEnded, wire.CodeNotEnoughReplicas}, // on the retry the coordinator reports the outcome
+	{partition.ErrTxnEnded, wire.CodeNotEnoughReplicas}, // On the retry, the coordinator reports the outcome.
 	{txn.ErrTooManyPartitions, wire.CodeUnknownServerError},
 	{txn.ErrUnsupported, wire.CodeUnsupportedVersion},
 	{txn.ErrMarkerFenced, wire.CodeInvalidProducerEpoch},
@@ -130,7 +130,7 @@ var codes = []struct {
 	{share.ErrSessionNotFound, wire.CodeShareSessionNotFound},
 	{share.ErrSessionEpoch, wire.CodeInvalidShareSessionEpoch},
 	{share.ErrSessionLimit, wire.CodeShareSessionLimitReached},
-	{share.ErrPartitionLimit, wire.CodeUnknownServerError}, // the one fitting code that clients accept for a partition
+	{share.ErrPartitionLimit, wire.CodeUnknownServerError}, // Clients accept no better code for a partition.
 	{share.ErrSaveTimeout, wire.CodeRequestTimedOut},
 	{window.ErrInvalidAck, wire.CodeInvalidRequest},
 	{window.ErrRecordState, wire.CodeInvalidRecordState},
@@ -179,7 +179,7 @@ var codes = []struct {
 	{errNoAuthorizer, wire.CodeSecurityDisabled},
 	{errQuota, wire.CodeThrottlingQuotaExceeded},
 	{errNoSASL, wire.CodeIllegalSaslState},
-	{listen.ErrClientGone, wire.CodeRequestTimedOut}, // never sent
+	{listen.ErrClientGone, wire.CodeRequestTimedOut}, // The client is gone, so this code is never sent.
 	{listen.ErrShutdown, wire.CodeRequestTimedOut},
 	{context.DeadlineExceeded, wire.CodeRequestTimedOut},
 	// These are causes that the errors above may wrap, so they come last.
@@ -246,7 +246,7 @@ func message(err error) *string {
 	}
 	s := err.Error()
 	if len(s) > maxMessage {
-		s = strings.Clone(s[:maxMessage]) // a slice would keep all of it alive
+		s = strings.Clone(s[:maxMessage]) // A substring would keep the whole text alive.
 	}
 	return &s
 }

@@ -15,26 +15,36 @@ import (
 // forwarding is the table's column that says which broker handles a request, and what happens if the controller changes
 // meanwhile.
 type forwarding struct {
-	route  route
-	pooled bool // it is often proxied and may arrive twice, so it can use pooled connections (proxy.go)
+	route route
 
-	// The rest is for the controller's routes.
-	retry         retryRule
-	ambiguity     ambiguityRule
-	propagates    func(resp wire.Message) bool // a client may conclude from resp that a change is complete
-	deposedCloses bool                         // the handler's meta.ErrNotController closes the connection
+	// pooled lets a proxied request use pooled connections (proxy.go). It suits a request that is often proxied and
+	// does no harm if it arrives twice.
+	pooled bool
+
+	// The remaining fields apply only to the routes to the controller.
+	retry     retryRule
+	ambiguity ambiguityRule
+	// propagates reports whether a client may conclude from resp that a change is complete. The controller then delays
+	// the response until the other brokers have the metadata.
+	propagates func(resp wire.Message) bool
+	// deposedCloses makes a meta.ErrNotController from the handler close the connection. Otherwise the broker forwards
+	// the request.
+	deposedCloses bool
 }
 
 // route is the broker that handles a request.
 type route uint8
 
 const (
-	receiver        route = iota + 1 // the one that the client chose
-	controllerOnly                   // the controller, whichever broker receives it
-	controllerIfAny                  // likewise, but without a controller the receiver reads its own metadata
+	// receiver is the broker to which the client sent the request.
+	receiver route = iota + 1
+	// controllerOnly is the controller, whichever broker receives the request.
+	controllerOnly
+	// controllerIfAny is the controller too. While there is none, the receiver responds from its own metadata.
+	controllerIfAny
 )
 
-// The forwarding of the requests that any broker handles.
+// These are the forwarding values of the requests that any broker handles.
 var (
 	direct       = forwarding{route: receiver}
 	directPooled = forwarding{route: receiver, pooled: true}
@@ -60,15 +70,18 @@ func handleLocally(r *request, row row) (listen.Pending, error) {
 	if r.s.Cluster == nil || row.forwarding.route == receiver {
 		return row.handle(r)
 	}
+
 	p, err := withControllerTimeout(r, func(r *request) (listen.Pending, error) { return handleAndPropagate(r, row) })
 	if r.id.Via != "" {
 		return p, err
 	}
+
+	// A deposed controller either fails the whole request, or puts NOT_CONTROLLER into the results of some items.
 	if errors.Is(err, meta.ErrNotController) && !row.forwarding.deposedCloses {
 		return forward(r, nil)
 	}
 	if a, ok := p.(*readyResponse); ok && int64(len(r.frame.Body)) <= r.s.forwards.Size() {
-		if _, fill := remainder(r, a.m); fill != nil {
+		if _, merge := retryRequest(r, a.m); merge != nil {
 			return forward(r, a.m)
 		}
 	}
@@ -119,6 +132,8 @@ func forward(r *request, partial wire.Message) (listen.Pending, error) {
 	if err := r.resize(min(max(r.memory.bytes, forwardedFactor*len(r.body)), r.largest())); err != nil {
 		return nil, err
 	}
+
+	// The goroutine uses the frame after the handler has returned. It ends within forwardTimeout.
 	client := r.asForwarded()
 	r.frame.Retain()
 	type result struct {
@@ -126,7 +141,7 @@ func forward(r *request, partial wire.Message) (listen.Pending, error) {
 		err error
 	}
 	done := make(chan result, 1)
-	go func() { // ends within forwardTimeout
+	go func() {
 		defer r.frame.Release()
 		ctx, cancel := context.WithTimeout(r.ctx, forwardTimeout)
 		defer cancel()
@@ -136,7 +151,10 @@ func forward(r *request, partial wire.Message) (listen.Pending, error) {
 			}
 			defer r.s.forwards.Release(size)
 			frame, resent, err = r.s.Cluster.Peers.Forward(ctx, client, request)
-			if frame != nil { // the change is applied, even if this broker does not catch up in time
+
+			// The broker waits for the change to take effect locally, so that the client's next request sees it. The
+			// controller has applied the change, so the response stands even if that wait times out.
+			if frame != nil {
 				_ = r.s.Topics.Await(ctx, r.s.Store.Image().Index())
 				err = nil
 			}
@@ -144,6 +162,7 @@ func forward(r *request, partial wire.Message) (listen.Pending, error) {
 		})
 		done <- result{m, err}
 	}()
+
 	return r.respondLater(func() bool { return len(done) > 0 }, func(ctx context.Context) (wire.Message, error) {
 		select {
 		case got := <-done:
@@ -165,11 +184,15 @@ const controllerRetryDelay = 50 * time.Millisecond
 func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
 	send func(request []byte) (frame []byte, resent bool, err error)) (_ wire.Message, err error) {
 	defer r.s.recoverPanic(&err)
+
 	ambiguous := false
-	body, fill := r.frame.Body, retryWhole(true)
+	body := r.frame.Body
+	merge := retryWhole(true)
 	for {
+		// After a partial response, only the unfinished items are sent again.
 		if partial != nil {
-			if body, fill = remainder(r, partial); fill == nil {
+			body, merge = retryRequest(r, partial)
+			if merge == nil {
 				return partial, nil
 			}
 			select {
@@ -178,6 +201,8 @@ func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
 				return partial, nil
 			}
 		}
+
+		// If a retry fails, the client still gets the results so far.
 		frame, resent, err := send(body)
 		m, err := decodeForwarded(r, frame, err)
 		if err != nil && partial != nil {
@@ -186,26 +211,31 @@ func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
 		if err != nil {
 			return nil, err
 		}
-		if ambiguous = ambiguous || resent; ambiguous {
+
+		// Once one attempt may have reached two controllers, every later response may show its effects.
+		ambiguous = ambiguous || resent
+		if ambiguous {
 			table[r.key].forwarding.ambiguity(m)
 		}
-		partial = fill(m)
+		partial = merge(m)
 	}
 }
 
-// remainder encodes the request for the unfinished items, as a frame without its size.
-func remainder(r *request, partial wire.Message) ([]byte, mergeFunc) {
+// retryRequest encodes the request for the unfinished items, as a frame without its size. It returns a nil mergeFunc if
+// there is nothing to retry.
+func retryRequest(r *request, partial wire.Message) ([]byte, mergeFunc) {
 	req := wire.NewRequest(r.key)
-	// within the forwarded request's reservation
+	// The reservation of the forwarded request covers the memory for decoding it.
 	if _, err := wire.DecodeBounded(req, r.version, r.body, maxElements); err != nil {
-		return nil, nil // the controller could not have decoded it either
+		// The controller could not have decoded the request either, so there is nothing to retry.
+		return nil, nil
 	}
-	fill := table[r.key].forwarding.retry(req, partial)
-	if fill == nil {
+	merge := table[r.key].forwarding.retry(req, partial)
+	if merge == nil {
 		return nil, nil
 	}
 	h := wire.RequestHeader{Version: r.version, CorrelationID: r.corr, ClientID: r.client, HasClientID: true}
-	return wire.AppendRequestFrame(nil, h, req)[wire.SizePrefixBytes:], fill
+	return wire.AppendRequestFrame(nil, h, req)[wire.SizePrefixBytes:], merge
 }
 
 // mergeFunc merges a retry's response into the response so far.
@@ -232,21 +262,24 @@ func retryItems[M wire.Message, Q, A any](items *[]Q, partial M, results func(M)
 	if len(got) != len(*items) {
 		return nil
 	}
+
 	var rest []Q
-	var open []*A
+	var slots []*A
 	for i := range got {
 		if code(got[i]) == wire.CodeNotController {
-			rest, open = append(rest, (*items)[i]), append(open, &got[i])
+			rest = append(rest, (*items)[i])
+			slots = append(slots, &got[i])
 		}
 	}
 	if len(rest) == 0 {
 		return nil
 	}
+
 	*items = rest
 	return func(next wire.Message) wire.Message {
 		for i, a := range results(next.(M)) {
-			if i < len(open) {
-				*open[i] = a
+			if i < len(slots) {
+				*slots[i] = a
 			}
 		}
 		return partial
@@ -262,14 +295,14 @@ type ambiguityRule func(resp wire.Message)
 func unambiguous(wire.Message) {}
 
 // replaceAmbiguous turns any of the given codes into REQUEST_TIMED_OUT.
-func replaceAmbiguous(code *wire.ErrorCode, text **string, already ...wire.ErrorCode) {
-	if !slices.Contains(already, *code) {
+func replaceAmbiguous(code *wire.ErrorCode, text **string, ambiguous ...wire.ErrorCode) {
+	if !slices.Contains(ambiguous, *code) {
 		return
 	}
-	now := "there is nothing to do"
+	reported := "there is nothing to do"
 	if *text != nil {
-		now = **text
+		reported = **text
 	}
-	*text = message(fmt.Errorf("the controller failed before responding and may have applied this change; the new controller reports: %s", now))
+	*text = message(fmt.Errorf("the controller failed before responding and may have applied this change; the new controller reports: %s", reported))
 	*code = wire.CodeRequestTimedOut
 }

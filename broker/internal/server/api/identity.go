@@ -63,10 +63,12 @@ func (s *Server) initialIdentity(peer listen.Peer) *Identity {
 	if tcp, ok := peer.Remote.(*net.TCPAddr); ok {
 		i.Host = tcp.AddrPort().Addr().Unmap()
 	}
-	// access to the socket implies access to the whole data directory
+
+	// A client that can open the Unix socket can access the whole data directory anyway, so it is a super user.
 	if _, local := peer.Remote.(*net.UnixAddr); local && peer.UID >= 0 {
 		i.Principal, i.Mechanism, i.Super = "Unix:"+strconv.Itoa(peer.UID), byUnixSocket, true
-	} else if peer.Listener == s.PeerListener && s.PeerListener != "" { // that listener admits only brokers
+	} else if peer.Listener == s.PeerListener && s.PeerListener != "" {
+		// The inter-broker listener admits only brokers.
 		i.Principal, i.Super, i.Broker = "Broker:"+peer.User, true, true
 		if peer.TLS != nil {
 			i.Mechanism = "SSL"
@@ -74,6 +76,7 @@ func (s *Server) initialIdentity(peer listen.Peer) *Identity {
 	} else if peer.User != "" {
 		i.Principal, i.Mechanism = "User:"+peer.User, "SSL"
 	}
+
 	if last := s.lastIdentity.Load(); last != nil && reflect.DeepEqual(last, &i) {
 		return last
 	}

@@ -68,8 +68,11 @@ func (l *metadataView) replicas(t *topics.Topic, index int32) (meta.Replicas, bo
 	}
 	at := newest.Replicas.At(int(index))
 	p, offline := t.Local(int(index))
-	if at.Leader == l.node && (offline || p != nil && p.Role().Deposed && p.Epoch() == at.Epoch) {
-		at.Leader = meta.NoBroker // this broker is the assigned leader but cannot lead
+
+	// This broker may be the assigned leader and yet unable to lead, because its replica is offline or was deposed in
+	// this epoch. Clients are then told that there is no leader.
+	if at.Leader == l.node && (offline || (p != nil && p.Role().Deposed && p.Epoch() == at.Epoch)) {
+		at.Leader = meta.NoBroker
 	}
 	return at, true
 }
@@ -122,12 +125,13 @@ type placement struct {
 	code    wire.ErrorCode
 }
 
+// placement returns a partition's replicas, leader and error code for a response.
 func (l *metadataView) placement(t *topics.Topic, index int32) placement {
 	if at, ok := l.replicas(t, index); ok {
 		p := placement{Replicas: at}
 		_, offline := t.Local(int(index))
 		for _, id := range p.Brokers {
-			if b := l.store.Image().Registered[id]; b == nil || b.Fenced || id == l.node && offline {
+			if b := l.store.Image().Registered[id]; b == nil || b.Fenced || (id == l.node && offline) {
 				p.offline = append(p.offline, id)
 			}
 		}
@@ -136,13 +140,15 @@ func (l *metadataView) placement(t *topics.Topic, index int32) placement {
 		}
 		return p
 	}
-	me := []int32{l.node}
+
+	// The metadata has no assignment, as on a standalone broker, so this broker is reported as the only replica.
+	self := []int32{l.node}
 	open, err := t.Partition(index)
 	if err != nil {
-		return placement{Replicas: meta.Replicas{Brokers: me, Leader: meta.NoBroker, Epoch: -1}, offline: me,
+		return placement{Replicas: meta.Replicas{Brokers: self, Leader: meta.NoBroker, Epoch: -1}, offline: self,
 			code: wire.CodeLeaderNotAvailable}
 	}
-	return placement{Replicas: meta.Replicas{Brokers: me, ISR: me, Leader: l.node, Epoch: open.Epoch()}}
+	return placement{Replicas: meta.Replicas{Brokers: self, ISR: self, Leader: l.node, Epoch: open.Epoch()}}
 }
 
 // describe returns a topic's metadata. An offline partition has no leader, as in Kafka.

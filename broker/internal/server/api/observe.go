@@ -28,7 +28,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// The console's queries (package observe). The broker that holds the data authorizes them, as it does Kafka requests:
+// This file serves the console's queries (package observe). The broker that holds the data authorizes them, as it does
+// Kafka requests:
 //
 //	rates and lag            Describe on the topic, and on the group; others are omitted
 //	search                   Read on the topic
@@ -65,7 +66,7 @@ func (o observer) Brokers() []int32 {
 
 // Leaders implements observe.Cluster.
 func (o observer) Leaders(topic string) ([]int32, error) {
-	if denied := o.s.callerFor(o.id, false).needs(wire.KeyMetadata, acl.Describe, acl.Topic, topic); denied != "" {
+	if denied := o.s.callerFor(o.id, false).missingPermission(wire.KeyMetadata, acl.Describe, acl.Topic, topic); denied != "" {
 		return nil, fmt.Errorf("%w: this needs %s", observe.ErrDenied, denied)
 	}
 	t := o.s.metadata.latestTopic(topic)
@@ -85,10 +86,12 @@ func (o observer) Ask(ctx context.Context, broker int32, q *observe.Query) (*obs
 	if broker == o.s.NodeID {
 		return c.report(ctx, q)
 	}
+
 	b := o.s.Store.Image().Registered[broker]
 	if b == nil || b.Fenced {
 		return nil, errors.New("it is offline")
 	}
+
 	query, err := json.Marshal(q)
 	if err != nil {
 		return nil, err
@@ -101,7 +104,8 @@ func (o observer) Ask(ctx context.Context, broker int32, q *observe.Query) (*obs
 	case errors.As(err, &remote):
 		return nil, errors.New(remote.Text)
 	case err != nil:
-		return nil, errors.New("it is unreachable") // the error names addresses, which not every user may know
+		// The original error contains addresses, which not every user may know.
+		return nil, errors.New("it is unreachable")
 	}
 	report := new(observe.Report)
 	return report, json.Unmarshal(body, report)
@@ -124,27 +128,29 @@ func (s *Server) Observed(ctx context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(report)
 }
 
-// needs authorizes an operation as the named request would. If it is denied, it returns the missing permission.
-func (c *caller) needs(as wire.Key, o acl.Op, t acl.Type, name string) (missing string) {
-	switch c.key = as; {
-	case c.authorize(o, t, name) == nil:
+// missingPermission authorizes an operation as the named request would. If it is denied, it returns the missing
+// permission.
+func (c *caller) missingPermission(as wire.Key, o acl.Op, t acl.Type, name string) (missing string) {
+	c.key = as
+	if c.authorize(o, t, name) == nil {
 		return ""
-	case t == acl.Cluster:
+	}
+	if t == acl.Cluster {
 		return fmt.Sprintf("%v on the cluster", o)
 	}
 	return fmt.Sprintf("%v on %v %s", o, t, observe.Clip(name))
 }
 
-// missingFor returns the permission that the caller lacks for a query, or "". Listings are filtered instead.
-func (c *caller) missingFor(q *observe.Query) (missing string) {
+// missingForQuery returns the permission that the caller lacks for a query, or "". Listings are filtered instead.
+func (c *caller) missingForQuery(q *observe.Query) (missing string) {
 	if q.Clients {
-		missing = c.needs(wire.KeyDescribeCluster, acl.Describe, acl.Cluster, acl.ClusterName)
+		missing = c.missingPermission(wire.KeyDescribeCluster, acl.Describe, acl.Cluster, acl.ClusterName)
 	}
 	if q.Search != nil && missing == "" {
-		missing = c.needs(wire.KeyFetch, acl.Read, acl.Topic, q.Search.Topic)
+		missing = c.missingPermission(wire.KeyFetch, acl.Read, acl.Topic, q.Search.Topic)
 	}
 	for i := 0; q.Groups != nil && i < len(q.Groups.IDs) && missing == ""; i++ {
-		missing = c.needs(wire.KeyDescribeGroups, acl.Describe, acl.Group, q.Groups.IDs[i])
+		missing = c.missingPermission(wire.KeyDescribeGroups, acl.Describe, acl.Group, q.Groups.IDs[i])
 	}
 	return missing
 }
@@ -152,13 +158,16 @@ func (c *caller) missingFor(q *observe.Query) (missing string) {
 // report responds to a query with this broker's data.
 func (c *caller) report(ctx context.Context, q *observe.Query) (out *observe.Report, err error) {
 	s := c.session.s
-	defer s.recoverPanic(&err) // it runs outside any connection
+	// A query runs outside any connection, so nothing else would recover a panic.
+	defer s.recoverPanic(&err)
 	if s.Console == nil {
 		return nil, errors.New("it has console.enable=false")
 	}
-	if out = (&observe.Report{Denied: c.missingFor(q)}); out.Denied != "" {
+	out = &observe.Report{Denied: c.missingForQuery(q)}
+	if out.Denied != "" {
 		return out, nil
 	}
+
 	if q.Traffic != nil {
 		out.Traffic = c.traffic(*q.Traffic)
 	}
@@ -171,7 +180,8 @@ func (c *caller) report(ctx context.Context, q *observe.Query) (out *observe.Rep
 	}
 	if q.Clients {
 		out.Connections, out.Omitted = s.Console.Connections.List(time.Now())
-		out.Refusals, out.Load = s.Console.Refusals.List(), s.Console.Connections.Load(time.Now())
+		out.Refusals = s.Console.Refusals.List()
+		out.Load = s.Console.Connections.Load(time.Now())
 	}
 	if q.Search != nil {
 		out.Search, err = c.search(ctx, *q.Search)
@@ -197,21 +207,24 @@ func (c *caller) traffic(q observe.TrafficQuery) *observe.TrafficReport {
 // listedRowBytes estimates the memory of a group, a member or an offset on its way to a page of the console.
 const listedRowBytes = 640
 
-// groupReports returns the selected groups that this broker coordinates and the caller may describe. cut says that there
-// are more than the memory allows. The broker that asks holds the reports of all brokers.
-func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (reports []observe.GroupReport, loading, cut bool) {
+// groupReports returns the selected groups that this broker coordinates and the caller may describe. truncated says
+// that there are more than the memory allows.
+func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (reports []observe.GroupReport, loading, truncated bool) {
+	// The broker that asked holds the reports of all brokers, so each may use only its share of the memory.
 	rows := c.session.s.State.Spare() / listedRowBytes / int64(max(len(c.session.s.Store.Image().Registered), 1))
+
 	all, err := c.session.s.Groups.All(ctx)
 	for _, coordinator := range all {
 		ids := q.IDs
 		if len(ids) == 0 {
-			listed, _ := coordinator.Admin.List(nil, nil) // a closed coordinator has no groups
+			listed, _ := coordinator.Admin.List(nil, nil) // A closed coordinator has no groups.
 			for _, g := range listed {
 				if c.allowed(acl.Describe, acl.Group, g.Group) {
 					ids = append(ids, g.Group)
 				}
 			}
 		}
+
 		for _, id := range ids {
 			g, ok := coordinator.Admin.Inspect(id)
 			if !ok {
@@ -229,9 +242,12 @@ func (c *caller) groupReports(ctx context.Context, q observe.GroupsQuery) (repor
 	return reports, err != nil, false
 }
 
+// groupReport converts one group for the console. It omits the topics that the caller may not describe.
 func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuery) observe.GroupReport {
 	s := c.session.s
-	out, now := observe.GroupReport{ID: id, State: g.State, Share: g.Share}, s.Clock.Stamp()
+	out := observe.GroupReport{ID: id, State: g.State, Share: g.Share}
+	now := s.Clock.Stamp()
+
 	commits := map[group.TopicPartition]observe.Commit{}
 	wanted := func(tp group.TopicPartition) bool {
 		return c.mayDescribe(tp.Topic) && (q.Topic == "" || tp.Topic == q.Topic) && s.metadata.exists(tp.Topic, tp.Partition) == nil
@@ -247,6 +263,8 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 			commits[o.TopicPartition] = commit
 		}
 	}
+
+	// An assigned partition is listed with its owner, even if the group has not committed an offset for it.
 	for i, m := range g.Members {
 		out.Members = append(out.Members, observe.Member{ID: observe.Clip(m.ID), Instance: observe.Clip(m.Instance),
 			Consumer: observe.Consumer{ClientID: observe.Clip(m.ClientID), Host: strings.TrimPrefix(m.ClientHost, "/")}})
@@ -255,7 +273,9 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 			if !ok {
 				commit = observe.Commit{Topic: tp.Topic, Partition: tp.Partition, Offset: -1}
 			}
-			if commit.Owner, commit.Subscribed = i, true; ok || wanted(tp) {
+			commit.Owner = i
+			commit.Subscribed = true
+			if ok || wanted(tp) {
 				commits[tp] = commit
 				out.Members[i].Partitions++
 			}
@@ -264,9 +284,11 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 	out.Commits = slices.SortedFunc(maps.Values(commits), func(a, b observe.Commit) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
+
 	for i, r := range g.Rebalances {
 		if q.Window == (observe.Window{}) && i < len(g.Rebalances)-1 {
-			r.Reason = "" // the diagnosis needs only the last one
+			// Without a history window only the last reason is sent, which is all that the diagnosis needs.
+			r.Reason = ""
 		} else if !c.unrestricted() {
 			r.Reason = r.BrokerReason()
 		}
@@ -282,8 +304,10 @@ const positionsTime = time.Second
 // positions locates offsets in the partitions that this broker leads and the caller may describe.
 func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []observe.Position {
 	s := c.session.s
-	ctx, cancel := context.WithTimeout(ctx, positionsTime) // also ends a wait for tiered storage
+	// The timeout also ends a wait for tiered storage.
+	ctx, cancel := context.WithTimeout(ctx, positionsTime)
 	defer cancel()
+
 	out := make([]observe.Position, len(offsets))
 	var buffer []byte
 	for i, o := range offsets {
@@ -294,9 +318,12 @@ func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []obse
 		if err != nil {
 			continue
 		}
+
 		start, stable, high := log.Bounds()
 		p := &out[i]
 		*p = observe.Position{Known: true, Start: int64(start), Stable: int64(stable), End: int64(high), Next: int64(high)}
+
+		// An offset below -1 is a negated timestamp, and stands for the first record at or after that time.
 		if o.Offset < -1 && ctx.Err() == nil {
 			if first, err := log.OffsetForTime(-o.Offset); err == nil {
 				o.Offset = int64(first)
@@ -305,13 +332,19 @@ func (c *caller) positions(ctx context.Context, offsets []observe.Offset) []obse
 		if o.Offset < 0 || o.Offset >= p.End {
 			continue
 		}
+
+		// The age stays unknown unless there is time left to read the header of the next record's batch.
 		p.Next, p.Behind = max(o.Offset, p.Start), observe.Unknown
 		if ctx.Err() != nil {
 			continue
 		}
-		if next, ms, err := search.FirstRecord(log, batch.Offset(p.Next), high, &buffer); err == nil && next == high {
+		next, ms, err := search.FirstRecord(log, batch.Offset(p.Next), high, &buffer)
+		if err == nil && next == high {
 			p.Next, p.Behind = p.End, 0
-		} else if p.Next = int64(next); err == nil && ms > 0 {
+			continue
+		}
+		p.Next = int64(next)
+		if err == nil && ms > 0 {
 			p.Behind = max(s.Clock.Stamp().Sub(time.UnixMilli(ms)), 0)
 		}
 	}
@@ -329,17 +362,21 @@ func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSampl
 	var partitions []observe.Offset
 	for _, coordinator := range s.Groups.Loaded() {
 		for id, all := range coordinator.Admin.Positions {
+			// A group is sampled whole or not at all. The search for groups that still fit ends within 1% of the limit.
 			if len(partitions) > maxSampledOffsets-maxSampledOffsets/100 {
 				break
 			}
 			if len(partitions)+len(all) <= maxSampledOffsets {
-				groups, commits = append(groups, id), append(commits, all)
+				groups = append(groups, id)
+				commits = append(commits, all)
 				for _, c := range all {
 					partitions = append(partitions, observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1})
 				}
 			}
 		}
 	}
+
+	// Each run of commits for one topic is summed into one sample.
 	positions := s.Observer(&Identity{Principal: "Broker:console", Super: true}).Positions(ctx, partitions)
 	for i, id := range groups {
 		for j, c := range commits[i] {
@@ -349,8 +386,10 @@ func (s *Server) sampleGroups(ctx context.Context) (samples []observe.GroupSampl
 			if c.Offset < 0 {
 				continue
 			}
-			sum, at := &samples[len(samples)-1], positions[observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1}]
-			sum.Partitions, sum.Known = sum.Partitions+1, sum.Known && at.Known
+			sum := &samples[len(samples)-1]
+			at := positions[observe.Offset{Topic: c.Topic, Partition: c.Partition, Offset: -1}]
+			sum.Partitions++
+			sum.Known = sum.Known && at.Known
 			sum.Committed += min(int64(c.Offset)+c.Finished, at.End)
 			sum.End += at.End
 			sum.Lag += lag.Position{Committed: int64(c.Offset), Finished: c.Finished, End: at.End}.Offsets()
@@ -371,6 +410,8 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 	if req.TopicID != "" && req.TopicID != id {
 		return nil, errors.New("the topic was deleted and created again since the search began")
 	}
+
+	// A throttled caller gets its delay without taking a slot.
 	queued, stop := context.WithTimeoutCause(ctx, observe.SearchWait,
 		fmt.Errorf("it is busy with other searches, of which it runs %d at a time", s.Console.searches.Limit()))
 	defer stop()
@@ -380,12 +421,15 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 			return nil, err
 		}
 		defer s.Console.searches.Release(c.holder)
-		debt = c.searchDebt() // of the steps before it in the queue
+		// The caller's steps that were ahead in the queue may have used up its quota.
+		debt = c.searchDebt()
 	}
 	if debt > 0 {
 		return &search.Result{TopicID: id, ThrottleMs: int64(throttleMs(debt))}, nil
 	}
-	reads, cancel := context.WithTimeout(ctx, search.StepTime+time.Second) // bounds the waits for tiered storage
+
+	// The timeout bounds the waits for tiered storage.
+	reads, cancel := context.WithTimeout(ctx, search.StepTime+time.Second)
 	defer cancel()
 	scanner := search.Scanner{
 		Open:      func(index int32) (search.Log, error) { return s.leaderLog(reads, req.Topic, index) },
@@ -395,7 +439,9 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 	decoder := s.Console.Decoder(ctx, c.actor(), c.id, c.acls())
 	scanner.Decoder = decoder.Decode
 	if s.Memory != nil {
-		lease, held := s.Memory.Account(func(int64) {}).Lease(memory.Normal), 0 // a step ends before it counts as stalled
+		// The account needs no stall handler, because a step ends before it would count as stalled.
+		lease := s.Memory.Account(func(int64) {}).Lease(memory.Normal)
+		held := 0
 		defer lease.Release()
 		scanner.Reserve = func(n int) bool {
 			if n > held && lease.TryResize(int64(n)) {
@@ -404,6 +450,8 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 			return n <= held
 		}
 	}
+
+	// The time counts against the request quota even if the scan fails.
 	begin := time.Now()
 	result, err := scanner.Scan(ctx, req)
 	took := min(time.Since(begin), search.StepTime)
@@ -413,7 +461,9 @@ func (c *caller) search(ctx context.Context, req search.Request) (*search.Result
 		return nil, err
 	}
 	s.Quotas.Record(time.Now(), quota.Fetch, c.id.User(), c.client, float64(result.ReadBytes))
-	result.TopicID, result.ThrottleMs, result.Undecoded = id, int64(throttleMs(c.searchDebt())), decoder.Incomplete()
+	result.TopicID = id
+	result.ThrottleMs = int64(throttleMs(c.searchDebt()))
+	result.Undecoded = decoder.Incomplete()
 	return result, nil
 }
 

@@ -29,8 +29,10 @@ type Console struct {
 
 // Decoder decodes records by their schemas.
 type Decoder interface {
-	Decode(data, header []byte) (json []byte, schema string) // see search.Decoder
-	Incomplete() bool                                        // data that may have a schema could not be decoded
+	// Decode is a search.Decoder.
+	Decode(data, header []byte) (json []byte, schema string)
+	// Incomplete reports whether data that may have a schema could not be decoded.
+	Incomplete() bool
 }
 
 // NewConsole returns an empty Console, whose Decoder the caller must set. Searches get at most a quarter of the processors.
@@ -50,7 +52,8 @@ func (c *Console) Denied(who audit.Actor, a audit.Action, explain func() acl.Dec
 		ClientID: who.Client, Operation: a.Op.String(), Resource: a.Type.String(), Name: a.Name,
 	}, "", func() (reason, fix string) {
 		decision := explain()
-		if len(observe.Clip(a.Name)) == len(a.Name) { // a command for a truncated name would grant something else
+		// A command that names a truncated resource would grant something else, so a long name gets no hint.
+		if len(observe.Clip(a.Name)) == len(a.Name) {
 			fix = audit.GrantHint(who.Principal, a, decision)
 		}
 		return strings.TrimPrefix(decision.String(), "denied: "), fix
@@ -99,7 +102,8 @@ func (c *Console) authFailed(r *request, user, why string) {
 		refusal.Principal = "User:" + clip(user)
 	}
 	c.Refusals.Add(time.Now(), refusal, withoutDigits(why), func() (reason, fix string) {
-		if reason, fix = splitAdvice(why); fix == "" && user != "" {
+		reason, fix = splitAdvice(why)
+		if fix == "" && user != "" {
 			fix = "check the client's user name, password and sasl.mechanism against `streambus user list`"
 		}
 		return reason, fix
@@ -134,7 +138,7 @@ func (c *Console) batchRejected(r *request, t *wire.ProduceRequestTopic, code wi
 // tracked is a client's connection in Console.Connections.
 type tracked struct {
 	observe.Conn
-	// What Peer was made from. Only the connection's reader uses these.
+	// Conn.Peer is built from these fields. Only the connection's reader uses them.
 	id               *Identity
 	client           string
 	library, version string
@@ -143,22 +147,25 @@ type tracked struct {
 // track lists the connection from its first request until ctx, its context, ends.
 func (c *session) track(ctx context.Context) {
 	t := c.tracked
-	if t == nil || t.id == c.caller.id && t.client == c.caller.client {
+	if t == nil || (t.id == c.caller.id && t.client == c.caller.client) {
 		return
 	}
+	// Other brokers and the console's in-process connections are not listed as clients.
 	if t.id == nil && (c.caller.id.Broker || c.caller.id.Listener == WebListener) {
-		return // not a client
+		return
 	}
+
 	first := t.id == nil
 	t.id, t.client = c.caller.id, c.caller.client
-	if t.publish(); first {
+	t.publish()
+	if first {
 		connections := &c.s.Console.Connections
 		connections.Add(&t.Conn, time.Now())
 		context.AfterFunc(ctx, func() { connections.Remove(&t.Conn) })
 	}
 }
 
-// end keeps the load of a connection that has ended. t may be nil.
+// end adds the remaining load of a closed connection to the console's totals. t may be nil.
 func (t *tracked) end(c *session) {
 	if t == nil {
 		return
@@ -170,7 +177,7 @@ func (t *tracked) end(c *session) {
 	c.s.Console.addLoad(&c.caller, load)
 }
 
-// addLoad counts load of the caller that no open connection counts.
+// addLoad records load that belongs to no open connection, such as that of a search.
 func (c *Console) addLoad(of *caller, load observe.Load) {
 	c.Connections.AddLoad(&observe.Peer{Principal: of.id.Principal, Host: of.id.address(), ClientID: observe.Clip(of.client)}, load)
 }

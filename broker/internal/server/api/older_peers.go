@@ -9,8 +9,9 @@ import (
 
 // This file has the package's branches for brokers of older releases.
 
-// withoutGroupACLs returns the brokers that ignore groups, which a client could use to get around a group's deny rule. While one
-// is registered, all brokers ignore groups, and so decide alike.
+// withoutGroupACLs returns the brokers that ignore a principal's groups. A client could use such a broker to get around
+// a deny ACL for one of its groups. While one is registered, all brokers therefore ignore groups, so that they decide
+// alike.
 func withoutGroupACLs(i *meta.Image) []int32 { return i.Lacking(meta.GroupACLs) }
 
 // LogGroupACLs returns a metadata watcher that logs which brokers suspend the ACLs of groups.
@@ -30,5 +31,5 @@ func LogGroupACLs(log *slog.Logger) func(*meta.Image) {
 	}
 }
 
-// withoutRetryChecks returns the brokers that may take the batch of another cluster's producer for a retry.
+// withoutRetryChecks returns the brokers that may mistake a batch from another cluster's producer for a retry.
 func withoutRetryChecks(i *meta.Image) []int32 { return i.Lacking(meta.RetryChecks) }

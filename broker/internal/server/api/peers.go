@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Inter-broker requests: brokers' own calls, and client requests that they forward.
+// This file handles inter-broker requests: the brokers' own calls, and the client requests that they forward.
 
 // peerCall handles a call from another broker, which is any client of the inter-broker listener.
 func peerCall(r *request) (listen.Pending, error) {
@@ -29,13 +29,17 @@ func peerCall(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	if !members.HasResponse(req.Call) {
 		_, err := r.s.Cluster.Handle(r.ctx, &req)
 		return nil, err
 	}
+
+	// A call may wait for the quorum, so it must not block the connection's reader. The goroutine ends with the call or
+	// with the connection.
 	r.frame.Retain()
 	done := make(chan *wire.PeerResponse, 1)
-	go func() { // may wait for the quorum; ends with the call or the connection
+	go func() {
 		defer r.frame.Release()
 		done <- handlePeer(r.ctx, r.s, &req)
 	}()
@@ -106,7 +110,9 @@ func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) 
 	if err := wire.Decode(m, r.version, body); err != nil {
 		return nil, err
 	}
-	if at := throttleOf(m); at != nil { // the controller cannot mute this connection
+
+	// The controller cannot mute the client's connection, so this broker applies the throttle time.
+	if at := throttleOf(m); at != nil {
 		r.session.mute(time.Duration(*at) * time.Millisecond)
 	}
 	return m, nil
@@ -115,7 +121,10 @@ func decodeForwarded(r *request, frame []byte, err error) (wire.Message, error) 
 // Forwarded handles a client request that another broker received. It returns the response frame without its size, or
 // nil if there is no response.
 func (s *Server) Forwarded(ctx context.Context, client rpc.Caller, frame []byte) (_ []byte, err error) {
-	defer s.recoverPanic(&err) // it may run outside any connection
+	// The request may run outside any connection, where nothing else would recover a panic.
+	defer s.recoverPanic(&err)
+
+	// The request runs in a session of its own, with the client's identity.
 	c := &session{s: s, enforceACLs: client.Bound}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -123,12 +132,14 @@ func (s *Server) Forwarded(ctx context.Context, client rpc.Caller, frame []byte)
 		c.account = s.Memory.Account(func(int64) { cancel() })
 	}
 	c.setIdentity(forwardedIdentity(client))
+
 	f := listen.NewFrame(slices.Clone(frame))
 	defer f.Release()
 	p, err := c.Serve(ctx, f)
 	if err != nil || p == nil {
 		return nil, err
 	}
+
 	var out listen.Out
 	defer out.Discard()
 	if err := p.Finish(ctx, &out); err != nil {

@@ -40,10 +40,13 @@ type proxiedRequest struct {
 	to     int32
 }
 
+// proxy passes a request to another broker. The request is sent when its response is awaited.
 func proxy(r *request, to int32) (listen.Pending, error) {
 	r.frame.Retain()
 	p := &proxiedRequest{r.caller, r.frame, to}
-	if hasNoResponse(r) { // finish before the next read, as a local append would: the client may disconnect at once
+	// A request without a response finishes before the next read, as a local append would, because the client may
+	// disconnect at once.
+	if hasNoResponse(r) {
 		return nil, p.Finish(r.ctx, new(listen.Out))
 	}
 	return p, nil

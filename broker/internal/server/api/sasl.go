@@ -56,14 +56,14 @@ type saslState struct {
 	user       string         // empty until authenticated
 	closing    bool           // close after the pending response
 	logged     bool           // the failure has been logged
-	delay      time.Duration  // of the failure's response
+	delay      time.Duration  // before the response to the failure
 }
 
 // Restrictions implements listen.Restricter.
 func (c *session) Restrictions() listen.Restrictions {
 	e := c.sasl
 	switch {
-	case e == nil || e.user != "" && !e.closing:
+	case e == nil || (e.user != "" && !e.closing):
 		return listen.Restrictions{}
 	case e.closing:
 		return listen.Restrictions{Close: true}
@@ -81,7 +81,8 @@ func (c *session) saslRejection(k wire.Key) string {
 			return fmt.Sprintf("the client sent %v during SASL authentication", k)
 		}
 	case k == wire.KeySASLHandshake:
-	case e.user == "" && k != wire.KeyAPIVersions && k != wire.KeySASLAuthenticate: // SaslAuthenticate gets an error response
+	case e.user == "" && k != wire.KeyAPIVersions && k != wire.KeySASLAuthenticate:
+		// SaslAuthenticate is exempt, because its handler responds with an error.
 		return fmt.Sprintf("the client sent %v before authenticating; set security.protocol=%s and sasl.mechanism=%s on the client",
 			k, e.Protocol, e.Mechanisms[0])
 	case !c.caller.id.Expires.IsZero() && time.Now().After(c.caller.id.Expires):
@@ -109,7 +110,7 @@ func chooseMechanism(r *request, mechanism string) wire.ErrorCode {
 	case !slices.Contains(e.Mechanisms, mechanism):
 		r.s.failures.log(r, "", fmt.Sprintf("the client requested SASL mechanism %.50q, but sasl.enabled.mechanisms has only %s",
 			mechanism, strings.Join(e.Mechanisms, ", ")))
-		return wire.CodeUnsupportedSaslMechanism // it may choose another one
+		return wire.CodeUnsupportedSaslMechanism // The client may choose another mechanism.
 	case e.user != "" && mechanism != e.mechanism:
 		r.s.failures.log(r, e.user,
 			fmt.Sprintf("the client authenticated with %s and tried to re-authenticate with %s", e.mechanism, mechanism))
@@ -117,14 +118,15 @@ func chooseMechanism(r *request, mechanism string) wire.ErrorCode {
 		return wire.CodeIllegalSaslState
 	}
 	exchange, err := e.Authenticator.Begin(mechanism)
-	if err != nil { // the authenticator lacks an enabled mechanism
+	// Begin fails only if the authenticator lacks an enabled mechanism.
+	if err != nil {
 		return r.s.codeOf(err)
 	}
 	e.exchange, e.mechanism, e.raw = exchange, mechanism, r.version == 0
 	return wire.CodeNone
 }
 
-// saslStep passes the client's next message to the exchange. A failure is an *authn.Refusal, for the log. It closes the
+// saslStep passes the client's next message to the exchange. A failure is an *authn.Failure, for the log. It closes the
 // connection, unless the mechanism also has a message to send.
 func (c *session) saslStep(ctx context.Context, in []byte) (out []byte, lifetime time.Duration, err error) {
 	e := c.sasl
@@ -133,12 +135,15 @@ func (c *session) saslStep(ctx context.Context, in []byte) (out []byte, lifetime
 		return nil, 0, &authn.Failure{Why: fmt.Sprintf("a SASL message of %d bytes exceeds the limit of %d (sasl.server.max.receive.size)",
 			len(in), e.MessageBytes)}
 	}
+
 	within, cancel := context.WithTimeout(ctx, authTimeout)
 	defer cancel()
 	out, done, err := e.exchange.Step(within, in)
+	// The exchange continues if it has no result yet, or if it has one more message to send before it fails.
 	if done == nil && (err == nil || out != nil) {
 		return out, 0, err
 	}
+
 	e.exchange = nil
 	if err == nil {
 		lifetime, err = c.completeAuth(ctx, done)
@@ -150,13 +155,15 @@ func (c *session) saslStep(ctx context.Context, in []byte) (out []byte, lifetime
 	return out, lifetime, nil
 }
 
-// completeAuth switches the connection to the authenticated user and its current groups. Errors: *authn.Refusal.
+// completeAuth switches the connection to the authenticated user and its current groups. Errors: *authn.Failure.
 func (c *session) completeAuth(ctx context.Context, r *authn.Result) (lifetime time.Duration, err error) {
 	e := c.sasl
 	if e.user != "" && e.user != r.User {
 		return 0, &authn.Failure{User: r.User,
 			Why: fmt.Sprintf("re-authentication as a different user; the connection belongs to %.100q", e.user)}
 	}
+
+	// The session ends at the mechanism's limit or when the token expires, whichever comes first.
 	lifetime = e.MaxLife[e.mechanism]
 	if !r.Expires.IsZero() {
 		left := r.Expires.Sub(c.s.Clock.Wall())
@@ -167,9 +174,13 @@ func (c *session) completeAuth(ctx context.Context, r *authn.Result) (lifetime t
 			lifetime = left
 		}
 	}
+
+	// Deleting a user with stored credentials must close its connections, so they are registered.
 	if r.Stored && !c.s.userConns.add(ctx, c, r.User) {
 		return 0, &authn.Failure{User: r.User, Why: "the user was deleted during authentication"}
 	}
+
+	// Requests in flight keep the old identity, so the new one is a copy.
 	id := *c.caller.id
 	id.Principal, id.Groups, id.Mechanism, id.Expires = "User:"+r.User, r.Groups, e.mechanism, time.Time{}
 	if lifetime > 0 {
@@ -189,8 +200,8 @@ func authFailed(r *request, err error) time.Duration {
 		return e.delay
 	}
 	user, reason := "", err.Error()
-	if refusal := (*authn.Failure)(nil); errors.As(err, &refusal) {
-		user = refusal.User
+	if failure := (*authn.Failure)(nil); errors.As(err, &failure) {
+		user = failure.User
 	}
 	r.s.Security.Audit.AuthFailed(r.id.Listener, e.mechanism)
 	e.logged, e.delay = true, r.s.failures.add(r, user, reason)
@@ -203,6 +214,7 @@ func (c *session) serveRawSASL(ctx context.Context, f *listen.Frame) (listen.Pen
 	c.caller.client, c.caller.key = c.header.ClientID, c.header.Key
 	r := &request{caller: c.caller, ctx: ctx, s: c.s}
 	c.s.Requests.Begin(r.key, r.version)
+
 	out, _, err := c.saslStep(ctx, f.Body)
 	if ctx.Err() != nil {
 		return nil, err
@@ -310,13 +322,16 @@ func (p *userConns) add(ctx context.Context, c *session, user string) bool {
 	if !known {
 		context.AfterFunc(ctx, func() { p.remove(c, user) })
 	}
-	return p.store.Image().HasUser(user) // checked last, so that follow catches any later deletion
+
+	// The user is checked after the registration, so that follow closes the connection after any later deletion.
+	return p.store.Image().HasUser(user)
 }
 
 func (p *userConns) remove(c *session, user string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if delete(p.byUser[user], c); len(p.byUser[user]) == 0 {
+	delete(p.byUser[user], c)
+	if len(p.byUser[user]) == 0 {
 		delete(p.byUser, user)
 	}
 }

@@ -47,7 +47,7 @@ func (s standalone) electionError(e controller.Election, unclean bool) error {
 	}
 	t := s.view.topics.Topic(e.Topic)
 	if t == nil {
-		return noTopic(e.Topic) // just deleted
+		return noTopic(e.Topic) // The topic was deleted after the check.
 	}
 	_, err := t.Partition(e.Partition)
 	switch {
@@ -96,9 +96,9 @@ func (s standalone) checkReplicas(partition int32, brokers []int32) error {
 }
 
 func (s standalone) describeQuorum(_ context.Context, now int64, q *wire.DescribeQuorumResponsePartition) error {
-	own := s.quorum()
-	q.LeaderID, q.LeaderEpoch, q.HighWatermark = s.view.node, int32(own.Epoch), own.High
-	q.CurrentVoters = []wire.DescribeQuorumResponseReplica{{ReplicaID: s.view.node, LogEndOffset: own.End,
+	state := s.quorum()
+	q.LeaderID, q.LeaderEpoch, q.HighWatermark = s.view.node, int32(state.Epoch), state.High
+	q.CurrentVoters = []wire.DescribeQuorumResponseReplica{{ReplicaID: s.view.node, LogEndOffset: state.End,
 		LastFetchTimestamp: now, LastCaughtUpTimestamp: now}}
 	return nil
 }

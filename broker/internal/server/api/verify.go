@@ -19,8 +19,8 @@ func isVerification(in wire.DescribeConfigsRequestResource) bool {
 	return in.ResourceType == status.ResourceType
 }
 
-// describeVerification returns the entries of that resource. It needs Alter on the cluster, like a reassignment, because
-// it makes brokers read whole logs and replace replicas.
+// describeVerification returns the entries of the Verifier's resource. It needs Alter on the cluster, like a
+// reassignment, because it makes brokers read whole logs and replace replicas.
 func describeVerification(r *request, in wire.DescribeConfigsRequestResource) (entries []config.Entry, err error) {
 	if err := r.authorizeCluster(acl.Alter); err != nil || r.s.Verifier == nil {
 		return nil, err
@@ -31,7 +31,7 @@ func describeVerification(r *request, in wire.DescribeConfigsRequestResource) (e
 	ticket, all := r.s.Verifier.Verify(in.ResourceName, in.ConfigurationKeys)
 	add(status.TicketEntry, ticket)
 	for _, p := range all {
-		text, _ := json.Marshal(p) // this type cannot fail
+		text, _ := json.Marshal(p) // A status.Partition always marshals.
 		add(fmt.Sprintf("%s/%d", p.Topic, p.Partition), string(text))
 	}
 	return entries, nil

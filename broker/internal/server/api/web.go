@@ -21,9 +21,11 @@ var ErrCredentials = errors.New("authentication failed")
 // ErrCredentials, or ctx's.
 func (s *Server) AuthenticateHTTP(ctx context.Context, listener, mechanism, message string, host netip.Addr,
 	agent string) (principal string, groups []string, err error) {
+	// authFailed and the audit log take a request, so this function builds one without a connection.
 	c := &session{s: s, sasl: &saslState{SASLConfig: s.Security.SASL[listener], mechanism: mechanism}}
 	r := &request{s: s, caller: caller{session: c, client: agent,
 		id: &Identity{Host: host, Listener: WebListener, Mechanism: mechanism}}}
+
 	var done *authn.Result
 	exchange, err := c.sasl.Authenticator.Begin(mechanism)
 	if err == nil {
@@ -38,6 +40,7 @@ func (s *Server) AuthenticateHTTP(ctx context.Context, listener, mechanism, mess
 		}
 		return "", nil, ErrCredentials
 	}
+
 	r.id.Principal = "User:" + done.User
 	s.Security.Audit.Authenticated(r.actor(), done.Groups...)
 	return r.id.Principal, done.Groups, nil
