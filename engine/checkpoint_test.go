@@ -174,7 +174,7 @@ func (x *besideIdle) compact(tb testing.TB) int64 {
 		key, value := fmt.Sprint(i%2), fmt.Sprint(x.log.EndOffset())
 		x.values[key] = value
 		at, err := x.log.Append(keyed(key, value, young), 1, nil)
-		if err = errors.Join(err, x.w.Wait(at.Base+1), x.log.writeOut()); err != nil {
+		if err = errors.Join(err, x.w.Wait(at.Base+1), x.log.writePending()); err != nil {
 			tb.Fatal(err)
 		}
 	}

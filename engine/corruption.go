@@ -267,7 +267,7 @@ func (op *repairOp) apply(p *logSegment, patch *segment.Patch, batches []byte) e
 	a, err := l.locks.lockExclusive()
 	defer a.unlock()
 	if err == nil {
-		err = l.writeOut()
+		err = l.writePending()
 	}
 	if err != nil {
 		return err

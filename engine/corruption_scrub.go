@@ -50,7 +50,7 @@ type verifier struct {
 // segments checks the segments that start at or above from. After each, it calls done with the offset at which to
 // resume.
 func (v verifier) segments(from batch.Offset, done func(next batch.Offset)) error {
-	if err := v.l.writeOut(); err != nil {
+	if err := v.l.writePending(); err != nil {
 		return err
 	}
 	all := v.l.segments.acquireAll()

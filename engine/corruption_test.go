@@ -351,7 +351,7 @@ func TestRepairGivesUpOnOverlongSegment(t *testing.T) {
 	for range 3 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 8000), 1, 0))
 	}
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []error{nil, ErrCorrupt} {
@@ -429,7 +429,7 @@ func TestCorruptOffsetBehindCorruptRecordsIsNotServed(t *testing.T) {
 	for range 12 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 40_000), 1, 0))
 	}
-	must(t, l.writeOut()) // the segment is written after the acknowledgement
+	must(t, l.writePending()) // the segment is written after the acknowledgement
 	size, name := int64(len(stored(t, l, 0))), partsOf(l)[0].seg.Path
 	if err := errors.Join(poke(mem, name, 500), poke(mem, name, 2*size+13)); err != nil { // the third batch's leader epoch
 		t.Fatal(err)

@@ -104,7 +104,7 @@
 // queue, a work queue or the volume). Under the race detector a third one panics (internal/lock). Longer work on a log
 // takes an operation lock (internal/core, log_locks.go), and waits only for things to its right:
 //
-//	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-back lock ─▶ disk
+//	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-behind lock ─▶ disk
 //
 // An Append that finds space takes no operation lock. Close, and any request for the exclusive lock (Truncate, Drop, a
 // change of committer), interrupts the holder of the maintenance lock.

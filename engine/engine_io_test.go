@@ -207,7 +207,7 @@ func TestDropLeavesAReadersSegmentWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPacedLog(t, disk.NewMem(), LogOptions{})
 		p.fill(3e6, 0)
-		must(t, p.writeOut())
+		must(t, p.writePending())
 		span, err := p.Read(0, p.EndOffset(), 10e6)
 		must(t, err)
 		defer span.Release()
@@ -226,7 +226,7 @@ func TestDropFreesAReadersSegmentInSteps(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPacedLogIn(t, disk.OS{}, dir, LogOptions{})
 			p.fill(3e6, 0)
-			must(t, p.writeOut())
+			must(t, p.writePending())
 			held := p.segments.acquireUnsealed(nil)
 			if linked {
 				must(t, os.Link(p.dir.File(0), backup))
@@ -279,7 +279,7 @@ func TestCheckpointSeesTheErrorOfAConcurrentSync(t *testing.T) {
 				return nil
 			}), "/d"))
 			l, _ := numbered(t, e, "t-0", 500, LogOptions{})
-			must(t, l.writeOut())
+			must(t, l.writePending())
 			synctest.Wait()
 			seg, before := l.segments.list[0].seg, e.Stats().Checkpoints
 			armed.Store(true)

@@ -461,7 +461,7 @@ func TestDropWaitsForASeal(t *testing.T) {
 	for range 2 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 400), 1, 0))
 	}
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	<-begun
@@ -959,7 +959,7 @@ func TestMaxTimestampBesideAppends(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			if err := errors.Join(w.Wait(l.EndOffset()), l.writeOut()); err != nil {
+			if err := errors.Join(w.Wait(l.EndOffset()), l.writePending()); err != nil {
 				t.Error(err)
 				return
 			}

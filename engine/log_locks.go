@@ -11,7 +11,7 @@ import (
 )
 
 // Work that takes too long for the log's mutex holds an operation lock (internal/core), represented by a value of type
-// segmentListLock, maintenanceLock, writeBackLock or exclusiveLock. Waiters block on Log.changed and hold no mutex, so
+// segmentListLock, maintenanceLock, writeBehindLock or exclusiveLock. Waiters block on Log.changed and hold no mutex, so
 // tests can simulate a slow disk with testing/synctest.
 
 // opLocks acquires and releases a log's operation locks. Their state is in Log.core.
@@ -58,7 +58,7 @@ func (x *opLocks) unlock(locks core.Locks) {
 	if locks&core.SegmentListLock != 0 {
 		l.segments.removeTrimmed()
 	}
-	if locks != core.WriteBackLock {
+	if locks != core.WriteBehindLock {
 		l.tasks.requestLocked(l.tasks.missed)
 		l.tasks.missed = 0
 	}

@@ -248,7 +248,7 @@ func TestADropBeginsAboveEveryCheckpoint(t *testing.T) {
 // awaitSealed waits until all segments but the last are sealed.
 func awaitSealed(t *testing.T, l *Log) {
 	t.Helper()
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
@@ -406,7 +406,7 @@ func TestSnapshotOfABusyLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-arrived
-	if err := l.writeOut(); err != nil { // also discards a snapshot that an earlier checkpoint may have drafted
+	if err := l.writePending(); err != nil { // also discards a snapshot that an earlier checkpoint may have drafted
 		t.Fatal(err)
 	}
 	l.mu.Lock()
@@ -417,7 +417,7 @@ func TestSnapshotOfABusyLog(t *testing.T) {
 	}
 	close(goOn)
 	appendAll(t, l, w, makeBatch("behind it", 1, 0))
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	for { // a background task writes it after a checkpoint
@@ -570,7 +570,7 @@ func TestScrubberFindsCorruption(t *testing.T) {
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 	appendAll(t, l, w, makeBatch("x", 3, 0))
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	if err := poke(mem, partsOf(l)[0].seg.Path, 80); err != nil {
@@ -603,7 +603,7 @@ func loseEndOfCommitLog(t *testing.T, segmentBytes int64) {
 	for i := range 4 {
 		appendAll(t, l, w, makeBatch(fmt.Sprint(i), 1, 0))
 	}
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	crashed := mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
@@ -734,7 +734,7 @@ func TestSealSurvivesTruncate(t *testing.T) {
 	for range 2 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 400), 1, 0))
 	}
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		t.Fatal(err)
 	}
 	given := make(chan exclusiveLock)
@@ -792,7 +792,7 @@ func TestACrashLeavesAnEmptySegment(t *testing.T) {
 	for range 1100 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 1000), 1, 0))
 	}
-	must(t, l.writeOut())
+	must(t, l.writePending())
 	for hours := range time.Duration(2) { // the first check records its age
 		must(t, l.segments.rollOld(e.vol.SteadyTime(), e.vol.Elapsed()+hours*time.Hour))
 	}

@@ -32,7 +32,7 @@ func (l *Log) Truncate(to batch.Offset) error {
 	case to >= ends.Next:
 		return nil
 	}
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		return err
 	}
 	if err := a.keepUnconfirmed(to); err != nil {

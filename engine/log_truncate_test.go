@@ -233,7 +233,7 @@ func TestCloseInterruptsCompaction(t *testing.T) {
 		for i := range 160 {
 			appendAll(t, l, w, keyed(string(rune('a'+i%3)), strings.Repeat("x", 100), int64(i)))
 		}
-		must(t, l.writeOut())
+		must(t, l.writePending())
 		time.Sleep(time.Second) // compaction first awaits a paced checkpoint, which Close would finish
 		synctest.Wait()
 		if ends := l.ends(); !ends.Held(core.MaintenanceLock) {
@@ -264,7 +264,7 @@ func TestTruncateReadsLittle(t *testing.T) {
 		for i := range 4000 {
 			appendAll(t, l, w, producer(i))
 		}
-		if err := l.writeOut(); err != nil {
+		if err := l.writePending(); err != nil {
 			t.Fatal(err)
 		}
 		awaitSealed(t, l)

@@ -269,7 +269,7 @@ func (l *Log) setOptions(o *LogOptions, rerouted bool) (done bool, err error) {
 // not know. It therefore does not matter whether a failed checkpoint reached the disk.
 func (a exclusiveLock) reroute(o *LogOptions) error {
 	l := a.l
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		return err
 	}
 	a.setUnlogging(true)

@@ -295,7 +295,7 @@ func TestDurabilityChangeOnAFullDisk(t *testing.T) {
 			t.Fatalf("OpenLog: %v, want ErrFull", err)
 		}
 		appendAll(t, l, w, makeBatch("after", 1, 0))
-		if err := l.writeOut(); err != nil {
+		if err := l.writePending(); err != nil {
 			t.Fatal(err)
 		}
 		after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)))

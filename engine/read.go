@@ -33,7 +33,7 @@ func (l *Log) read(from, end batch.Offset, maxBytes int) (Span, error) {
 	r := readOp{l: l, from: from, end: end, maxBytes: maxBytes}
 	s, ok, behind := r.verifiedRecent()
 	if behind {
-		if err := l.writeOut(); err != nil && r.isPending() { // check again: another goroutine may have written it
+		if err := l.writePending(); err != nil && r.isPending() { // check again: another goroutine may have written it
 			return r.copyPending(err)
 		}
 		r.end = s.next
@@ -47,7 +47,7 @@ func (l *Log) read(from, end batch.Offset, maxBytes int) (Span, error) {
 		return s, err
 	}
 	s, err := r.file()
-	if err == nil && r.hasPending(&s) && l.writeOut() == nil {
+	if err == nil && r.hasPending(&s) && l.writePending() == nil {
 		s.Release()
 		return r.file()
 	}

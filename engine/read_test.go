@@ -102,7 +102,7 @@ func TestReadGoesOnBehindTheSegment(t *testing.T) {
 				}
 			}
 			add(3)
-			if err := l.writeOut(); err != nil {
+			if err := l.writePending(); err != nil {
 				t.Fatal(err)
 			}
 			if c.restart {

@@ -19,7 +19,7 @@ type Timestamped struct {
 // OffsetForTime finds the first flushed record whose timestamp is at least ms; ok is false if there is none. It ignores
 // trimmed records that are still in the first segment.
 func (l *Log) OffsetForTime(ms int64) (t Timestamped, ok bool, err error) {
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		return t, false, err
 	}
 	start := l.StartOffset()
@@ -39,7 +39,7 @@ func (l *Log) OffsetForTime(ms int64) (t Timestamped, ok bool, err error) {
 
 // MaxTimestamp finds the first record with the largest timestamp among the flushed ones that were not trimmed.
 func (l *Log) MaxTimestamp() (t Timestamped, ok bool, err error) {
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		return t, false, err
 	}
 	newest := int64(-1)

@@ -294,7 +294,7 @@ func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
 func TestDamageThatReplayHeals(t *testing.T) {
 	mem := disk.NewMem()
 	l, batches := numbered(t, mustOpen(t, roomyOptions(mem)), "t-0", 500, LogOptions{SegmentBytes: 2000})
-	must(t, l.writeOut())
+	must(t, l.writePending())
 	awaitSealed(t, l)
 	for name, harm := range map[string]func(fs disk.FS){
 		"flipped": func(fs disk.FS) { overwrite(t, fs, l.dir.File(3), []byte{0}, 300) },

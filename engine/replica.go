@@ -100,7 +100,7 @@ func (r replicaControl) Trim(to batch.Offset) error {
 		if err != nil || sent || written {
 			return err
 		}
-		if err := r.l.writeOut(); err != nil {
+		if err := r.l.writePending(); err != nil {
 			return err
 		}
 	}
@@ -171,7 +171,7 @@ func (r replicaControl) skip(to batch.Offset) error {
 	a, err := l.locks.lockExclusive()
 	defer a.unlock()
 	if err == nil {
-		err = l.writeOut()
+		err = l.writePending()
 	}
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func (r replicaControl) restart(epoch batch.Epoch, at batch.Offset, snapshot []b
 	if err := l.replica.checkFence(epoch); err != nil {
 		return err
 	}
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		return err
 	}
 	if err := a.keepUnconfirmed(at); err != nil {

@@ -47,7 +47,7 @@ type viewPart struct {
 // View implements replicalog.Log.
 func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
 	l := r.l
-	if err := l.writeOut(); err != nil {
+	if err := l.writePending(); err != nil {
 		return nil, err
 	}
 	l.mu.Lock()

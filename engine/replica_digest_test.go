@@ -54,7 +54,7 @@ func (h *digestHistory) awaitFlush(l *Log) {
 		must(h.t, l.e.Err())
 		runtime.Gosched()
 	}
-	must(h.t, l.writeOut())
+	must(h.t, l.writePending())
 }
 
 // replicate gives a replica the batches that it lacks.

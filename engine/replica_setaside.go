@@ -154,7 +154,7 @@ func (e engineControl) MarkUnconfirmed() {
 }
 
 // keepUnconfirmed copies the batches that end above an offset to set-aside/, if they may have been acknowledged. A caller that
-// truncates below the high watermark has accepted the loss. The log must be written out. After an error there is no copy.
+// truncates below the high watermark has accepted the loss. The log must have no pending batches. After an error there is no copy.
 func (a exclusiveLock) keepUnconfirmed(from batch.Offset) error {
 	l, e := a.l, a.l.e
 	l.mu.Lock()
@@ -545,7 +545,7 @@ func (e engineControl) CopyLog(name string, state enginectl.CopyState) (string, 
 	if err != nil {
 		return "", err
 	}
-	if err := cmp.Or(l.writeOut(), e.copies.prepare(name)); err != nil {
+	if err := cmp.Or(l.writePending(), e.copies.prepare(name)); err != nil {
 		return "", err
 	}
 	dir := logdir.In(e.o.FS, e.copies.parent(), logdir.SetAsideName(name, time.Now()))

@@ -295,7 +295,7 @@ func TestTruncateUncommittedReadsLittle(t *testing.T) {
 		for range n {
 			appendAll(t, l, w, makeBatch(strings.Repeat("x", 1000), 1, 0))
 		}
-		if err := errors.Join(l.writeOut(), e.checkpoints.await(), e.checkpoints.await()); err != nil {
+		if err := errors.Join(l.writePending(), e.checkpoints.await(), e.checkpoints.await()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -67,7 +67,7 @@ func TestCompactedRecordsCountAsCommitted(t *testing.T) {
 		for range records {
 			appendAll(t, l, lo.Observer.(*watcher), keyed("key", strings.Repeat("x", 50), young))
 		}
-		must(t, l.writeOut())
+		must(t, l.writePending())
 		x.seal()
 		ReplicaOf(l).SetHighWatermark(records)
 		cut.left.Store(n)

@@ -62,7 +62,7 @@ func (x *housekeeper) check(now time.Time, elapsed time.Duration) {
 			continue
 		}
 		l.tasks.request(taskMaintain)
-		err := l.writeOut() // retention counts only written bytes
+		err := l.writePending() // retention counts only written bytes
 		trim := l.segments.retention(now, elapsed)
 		start := trim.to
 		if err == nil {
@@ -175,7 +175,7 @@ func (t *trimOp) run() error {
 		if sent {
 			break
 		}
-		if err := l.writeOut(); err != nil { // only fully written segments can be deleted
+		if err := l.writePending(); err != nil { // only fully written segments can be deleted
 			return err
 		}
 	}

@@ -595,7 +595,7 @@ func dirtyLog(t *testing.T, e *Engine, name string, n, keys int) *Log {
 	for i := range n {
 		appendAll(t, l, w, keyed(fmt.Sprint(i%keys), strings.Repeat("x", 130), int64(i)))
 	}
-	must(t, l.writeOut())
+	must(t, l.writePending())
 	synctest.Wait()
 	o.Compact = true
 	must(t, l.SetOptions(o))

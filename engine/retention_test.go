@@ -30,7 +30,7 @@ func TestExpiredSparesRecentAndUncommittedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newSkewedRuns(t, disk.NewMem(), LogOptions{Replicated: true, Tiered: true})
 		appendAll(t, x.l, x.w, producedBy(1, 0, false))
-		must(t, x.l.writeOut())
+		must(t, x.l.writePending())
 		r := ReplicaOf(x.l)
 		r.SetLeader(true)
 		time.Sleep(2 * time.Minute)

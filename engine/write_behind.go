@@ -206,7 +206,7 @@ func (q *writeBehind) run(vol *volume.Volume) {
 		now := q.now()
 		l, sleep := q.next(now)
 		if l != nil {
-			err := l.writeOut() // after an error, the log stays queued
+			err := l.writePending() // after an error, the log stays queued
 			q.busy.Add(int64(q.now() - now))
 			if fault.Transient(err) && vol.Backoff() || err == nil {
 				continue
@@ -228,29 +228,29 @@ func (q *writeBehind) run(vol *volume.Volume) {
 	}
 }
 
-// writeBackLock is a held core.WriteBackLock: the right to write a log's pending batches to its segments.
-type writeBackLock struct{ l *Log }
+// writeBehindLock is a held core.WriteBehindLock: the right to write a log's pending batches to its segments.
+type writeBehindLock struct{ l *Log }
 
-// lockWriteBack waits for the write-back lock, even if the log is dropped. The caller holds mu.
-func (x *opLocks) lockWriteBack() writeBackLock {
+// lockWriteBehind waits for the write-behind lock, even if the log is dropped. The caller holds mu.
+func (x *opLocks) lockWriteBehind() writeBehindLock {
 	l := x.l
-	for !l.core.TryLock(core.WriteBackLock) {
+	for !l.core.TryLock(core.WriteBehindLock) {
 		l.changed.Wait()
 	}
-	return writeBackLock{l}
+	return writeBehindLock{l}
 }
 
-func (w writeBackLock) unlock() { w.l.locks.unlock(core.WriteBackLock) }
+func (w writeBehindLock) unlock() { w.l.locks.unlock(core.WriteBehindLock) }
 
-// writeOut writes the batches that were pending at the call to the log's segments, in the page cache, and makes them
+// writePending writes the batches that were pending at the call to the log's segments, in the page cache, and makes them
 // readable there. Any goroutine may call it, without the log's lock. Errors come from Volume.Classify. After an error
 // the batches stay readable in memory, and if the error was transient, the next call writes them.
-func (l *Log) writeOut() error { return l.writeOutBelow(math.MaxUint64) }
+func (l *Log) writePending() error { return l.writePendingBelow(math.MaxUint64) }
 
-// writeOutBelow is writeOut for the batches whose frames lie below an LSN.
-func (l *Log) writeOutBelow(end commit.LSN) error {
+// writePendingBelow is writePending for the batches whose frames lie below an LSN.
+func (l *Log) writePendingBelow(end commit.LSN) error {
 	l.mu.Lock()
-	w := l.locks.lockWriteBack()
+	w := l.locks.lockWriteBehind()
 	n := len(l.unwritten)
 	for n > 0 && l.unwritten[n-1].at >= end {
 		n--
@@ -260,7 +260,7 @@ func (l *Log) writeOutBelow(end commit.LSN) error {
 		err = l.e.Err()
 	}
 	if len(batches) == 0 || err != nil {
-		l.core.Unlock(core.WriteBackLock)
+		l.core.Unlock(core.WriteBehindLock)
 		l.changed.Broadcast()
 		l.mu.Unlock()
 		return err
@@ -274,7 +274,7 @@ func (l *Log) writeOutBelow(end commit.LSN) error {
 }
 
 // write writes pending batches, and requeues the rest after an error.
-func (w writeBackLock) write(batches []pending) error {
+func (w writeBehindLock) write(batches []pending) error {
 	l := w.l
 	for n := 0; n < len(batches); {
 		end := n + 1
@@ -297,7 +297,7 @@ func (w writeBackLock) write(batches []pending) error {
 var runs = sync.Pool{New: func() any { return new([][]byte) }}
 
 // writeRun writes consecutive batches of one segment in one call, and makes them readable there.
-func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
+func (w writeBehindLock) writeRun(p *logSegment, run []pending) error {
 	l := w.l
 	pool := runs.Get().(*[][]byte)
 	bufs, size := (*pool)[:0], int64(0)
@@ -330,7 +330,7 @@ func (w writeBackLock) writeRun(p *logSegment, run []pending) error {
 
 // wrote calls add to make batches readable in their segment, and completes a snapshot draft that ends at one of them.
 // The caller holds the log's lock.
-func (w writeBackLock) wrote(p *logSegment, run []pending, add func(h batch.Batch, size int64)) {
+func (w writeBehindLock) wrote(p *logSegment, run []pending, add func(h batch.Batch, size int64)) {
 	l := w.l
 	for i := range run {
 		b := run[i].b
@@ -359,7 +359,7 @@ func (w writeBackLock) wrote(p *logSegment, run []pending, add func(h batch.Batc
 }
 
 // discard releases pending batches that will never be written. The log is closed, and the caller holds its lock.
-func (w writeBackLock) discard() {
+func (w writeBehindLock) discard() {
 	l, bytes := w.l, int64(0)
 	for i := range l.unwritten {
 		b := l.unwritten[i].b

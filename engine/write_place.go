@@ -171,7 +171,7 @@ func (p *logSegment) readyToPlace() (bool, error) {
 	if !p.linked.Load() {
 		return false, nil
 	}
-	err := p.log.writeOut()
+	err := p.log.writePending()
 	if fault.Transient(err) {
 		return false, nil
 	}
@@ -207,7 +207,7 @@ func (t *publisher) fallBack(s *portion, group []commit.Entry) error {
 func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LSN) {
 	l, p := s.log, group[s.entries[0]].Ref.(*logSegment)
 	l.mu.Lock()
-	w := l.locks.lockWriteBack()
+	w := l.locks.lockWriteBehind()
 	l.flushing.reset()
 	l.placedLast.Store(true)
 	for _, i := range s.entries {
@@ -228,7 +228,7 @@ func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LS
 		t.e.count.buffered.Add(s.bytes)
 	}
 	p.placedEnd, p.writtenBack = p.seg.Size(), p.seg.Size()
-	l.core.Unlock(core.WriteBackLock)
+	l.core.Unlock(core.WriteBehindLock)
 	l.changed.Broadcast()
 	l.mu.Unlock()
 	for _, b := range t.run {

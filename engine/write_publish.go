@@ -53,16 +53,16 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 		t.enlist(s, group, 0)
 	}
 	t.e.writeBehind.add(t.portions)
-	if err := t.writeOutPortions(len(group)); err != nil {
+	if err := t.writePendingOfPortions(len(group)); err != nil {
 		return err
 	}
 	return t.syncByCount()
 }
 
-// writeOutPortions writes the pending batches of a group's logs. Large batches take the kernel longer to copy than they take
+// writePendingOfPortions writes the pending batches of a group's logs. Large batches take the kernel longer to copy than they take
 // the connections to receive, so several goroutines write those.
-func (t *publisher) writeOutPortions(batches int) error {
-	write := func(s portion) error { return t.e.vol.Retry(never, s.log.writeOut) }
+func (t *publisher) writePendingOfPortions(batches int) error {
+	write := func(s portion) error { return t.e.vol.Retry(never, s.log.writePending) }
 	if len(t.portions) > 1 && t.bytes > int64(batches)*commit.LargeBatch {
 		return cmp.Or(parallel.Each(t.portions, min(runtime.GOMAXPROCS(0), maxUnloggedWriters), write)...)
 	}

@@ -37,7 +37,7 @@ func data(t *testing.T) string {
 	if err := w.Wait(records); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.Verify(nil); err != nil { // forces write-back, after which the segments are sealed
+	if _, err := e.Verify(nil); err != nil { // forces write-behind, after which the segments are sealed
 		t.Fatal(err)
 	}
 	hang.Until(func() bool { s := e.Stats(); return s.Sealed >= s.Segments-1 })

@@ -111,7 +111,7 @@ var retention = slices.Concat(
 		guard{"a checkpoint skips the syncs that a failed one has left", "TestCheckpointRepeatsTheWorkOfAFailedOne",
 			never("if «err != nil» {\n\t\tfor _, d := range work")},
 		guard{"a checkpoint releases frames whose batches are in no segment", "TestCheckpointKeepsFramesThatAreInNoSegment",
-			never("l.writeOutBelow(below); «err != nil»")},
+			never("l.writePendingBelow(below); «err != nil»")},
 		guard{"a checkpoint misses the sync error that a seal has received", "TestCheckpointSeesTheErrorOfAConcurrentSync",
 			never("p.seg.SyncError(); «err != nil»")},
 	),

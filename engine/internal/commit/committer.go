@@ -27,7 +27,7 @@ type Target interface {
 	// some, it clears Placed in their entries and returns false (C8).
 	Confirm(group []Entry) (ok bool, err error)
 	// Flushed reports that the group, whose frame is at the LSN, is durable (if unlogged: written). The Target then
-	// owns its batches. It may block while the write-back queue is full, which delays the next group. It returns an
+	// owns its batches. It may block while the write-behind queue is full, which delays the next group. It returns an
 	// error if the disk has failed in the meantime; it has then taken no batch and acknowledged nothing.
 	Flushed(at LSN, group []Entry) error
 	// Full reports that a file's worth of the commit log has been written since the last checkpoint. Another checkpoint

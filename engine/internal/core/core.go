@@ -9,7 +9,7 @@
 // Operation locks cover work that takes too long for the log's mutex. Their holder holds no mutex, and waits only in
 // this order:
 //
-//	MaintenanceLock ─▶ SegmentListLock ─▶ the committer ─▶ a checkpoint ─▶ WriteBackLock ─▶ the disk
+//	MaintenanceLock ─▶ SegmentListLock ─▶ the committer ─▶ a checkpoint ─▶ WriteBehindLock ─▶ the disk
 package core
 
 import (
@@ -26,7 +26,7 @@ const (
 	MaintenanceLock Locks = 1 << iota // rolled segments are read, sealed or compacted; yields to a request for exclusive access
 	SegmentListLock                   // files are created, extended or deleted, and the segment list changes
 	SnapshotLock                      // the state snapshot is written
-	WriteBackLock                     // the write-back queue is written to its segments
+	WriteBehindLock                   // the write-behind queue is written to its segments
 
 	exclusiveLocks = MaintenanceLock | SegmentListLock
 )
@@ -138,7 +138,7 @@ func (s *State) Drop() { s.blocked |= Closed | Dropped }
 
 // TryLock acquires the locks in l. It fails if one is held or conflicts with a request for exclusive access.
 func (s *State) TryLock(l Locks) bool {
-	if s.Dropped() && l != WriteBackLock || s.held&l != 0 || l&exclusiveLocks != 0 && s.exclusive > 0 {
+	if s.Dropped() && l != WriteBehindLock || s.held&l != 0 || l&exclusiveLocks != 0 && s.exclusive > 0 {
 		return false
 	}
 	s.held |= l

@@ -167,7 +167,7 @@ func play(rng *rand.Rand, planted bool) error {
 
 // TestLockCompatibility checks which locks can be held together.
 func TestLockCompatibility(t *testing.T) {
-	locks := []Locks{MaintenanceLock, SegmentListLock, SnapshotLock, WriteBackLock}
+	locks := []Locks{MaintenanceLock, SegmentListLock, SnapshotLock, WriteBehindLock}
 	for _, a := range locks {
 		for _, b := range locks {
 			s := New(0, 0)
@@ -189,7 +189,7 @@ func TestLockCompatibility(t *testing.T) {
 			s.Unlock(MaintenanceLock | SegmentListLock)
 		}
 		s.EndExclusive()
-		if s.Unlock(a); s.Interrupted() || s.Blocked() != 0 || s.Held(MaintenanceLock|SegmentListLock|SnapshotLock|WriteBackLock) {
+		if s.Unlock(a); s.Interrupted() || s.Blocked() != 0 || s.Held(MaintenanceLock|SegmentListLock|SnapshotLock|WriteBehindLock) {
 			t.Errorf("state is not clean after all locks were released: %+v", s)
 		}
 	}
