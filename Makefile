@@ -228,7 +228,7 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
 	$(GO) test -count=1 -v -tags $(TAGS),clients -run 'ApacheAvro$$' ./wire/schema/avro
 	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
-	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./internal/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./wire/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/drive ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
 test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, delivery reports under faults, the short differential test, and two switches between clusters; installs them

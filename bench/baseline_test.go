@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/bench/support/benchrun"
 )
 
 // serveBare is the first argument of a test binary that acts as the bare server, so that its CPU time is its own.

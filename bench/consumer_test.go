@@ -9,7 +9,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/bench/support/benchrun"
 )
 
 // backlogBytes is the size of the topic that consumers read repeatedly.

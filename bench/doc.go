@@ -21,7 +21,7 @@
 //	BenchmarkBroker_Idle            memory and CPU without clients
 //	BenchmarkBroker_Start           startup time after a clean shutdown; -gib=10 for more data
 //
-// The make targets pass -round. An iteration is then a round (see internal/benchrun), and the broker is a process that shares
+// The make targets pass -round. An iteration is then a round (see bench/support/benchrun), and the broker is a process that shares
 // the machine's cores with the clients.
 //
 //	MB/s, records/s           values (client=franz-go, E2E, Send) or frames and batches (raw requests); MB is 10^6 bytes

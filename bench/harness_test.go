@@ -18,8 +18,8 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/broker"
-	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

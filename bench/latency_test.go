@@ -7,7 +7,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/bench/support/benchrun"
 )
 
 // BenchmarkE2E_Latency produces records at a fixed rate (open loop) and measures from each record's scheduled time

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/tcpproxy"
+	"github.com/streambus/streambus/internal/testsupport/tcpproxy"
 )
 
 // slowLink models a broker's incoming link, for the connections that it dials through proxy. They share one first-in,

@@ -11,8 +11,8 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/benchrun"
 )
 
 // producers are n connections that divide the partitions among them, and send one prebuilt batch to each in turn.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
-	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/bench/support/benchrun"
 )
 
 // BenchmarkTargets runs the loads of the performance targets, whose limits are in tools/benchreport. A load at a fixed rate

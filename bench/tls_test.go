@@ -3,7 +3,7 @@ package bench
 import (
 	"testing"
 
-	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/bench/support/benchrun"
 )
 
 // BenchmarkTLS_Produce sends the same batches to two brokers, in interleaved TLS and plaintext rounds. x-plaintext-CPU is

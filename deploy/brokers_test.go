@@ -16,7 +16,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

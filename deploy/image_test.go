@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

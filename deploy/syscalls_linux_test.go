@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/uring"
-	"github.com/streambus/streambus/internal/benchrun"
 )
 
 // diskCounts are the disk operations that a load has caused.

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/uring"
-	"github.com/streambus/streambus/internal/benchrun"
 )
 
 var dataGiB = benchrun.StorageFlags()

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

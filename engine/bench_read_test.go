@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
+	"github.com/streambus/streambus/bench/support/benchrun"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/benchrun"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

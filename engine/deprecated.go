@@ -7,7 +7,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // ErrScarce is the former name of ErrResourceExhausted.
@@ -142,7 +142,7 @@ func (s Span) Lend() bool {
 }
 
 // Replica is the replication view of a Log, for a leader or a follower. Its methods forward to those that
-// internal/enginectl/replicalog documents.
+// engine/enginectl/replicalog documents.
 //
 // Deprecated: the broker, its only user, now calls that package. Replica keeps working, and gains no methods.
 type Replica struct {

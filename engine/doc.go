@@ -51,7 +51,7 @@
 //
 // # Replicas
 //
-// internal/enginectl/replicalog is the view of a log that replication uses:
+// engine/enginectl/replicalog is the view of a log that replication uses:
 //
 //	Fence             rejects appends from older leader epochs
 //	Read              lets a follower read, from memory, batches that the leader is still flushing (replica.go)

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/diskmodel"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/uring"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // ringEntries is how many syncs may be in the ring at once.

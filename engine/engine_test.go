@@ -27,7 +27,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/segment"
-	"github.com/streambus/streambus/internal/flushwatch"
+	"github.com/streambus/streambus/engine/proof/flushwatch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

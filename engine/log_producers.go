@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/txn"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // ProducerState is a log's state for one producer.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/logdir"
@@ -20,7 +21,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/watermark"
 	"github.com/streambus/streambus/engine/internal/work"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // KnownCommitted implements enginectl.Engine.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/logdir"
-	"github.com/streambus/streambus/internal/enginectl"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // counters holds the values for Stats that no other component tracks.

@@ -5,11 +5,11 @@ import (
 	"fmt"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/segment"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Appended holds the offsets that a batch was assigned.

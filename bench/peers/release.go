@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/bench/support/regression"
 	"github.com/streambus/streambus/internal/stats"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/bench/support/regression"
 )
 
 func TestTheGridNamesRegressions(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/bench/internal/harness"
+	"github.com/streambus/streambus/bench/support/regression"
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/regression"
 )
 
 //go:embed peer.star

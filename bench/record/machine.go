@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/streambus/streambus/bench/bare"
-	"github.com/streambus/streambus/internal/checks"
-	"github.com/streambus/streambus/internal/cpufreq"
+	"github.com/streambus/streambus/bench/support/checks"
+	"github.com/streambus/streambus/bench/support/cpufreq"
 )
 
 // configuration holds the "# key: value" lines above the results, in order. They are comments, because benchstat would not

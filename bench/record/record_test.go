@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/bench/support/checks"
 )
 
 func TestPreflightListsFailedChecks(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/bench/support/regression"
 )
 
 // fake returns a directory whose benchmark takes ns, and appends name to root/order.

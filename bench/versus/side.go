@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/internal/command"
-	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/bench/support/regression"
 	"github.com/streambus/streambus/internal/tempdir"
 )
 

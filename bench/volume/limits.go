@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/humanize"
 )
 

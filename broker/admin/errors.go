@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

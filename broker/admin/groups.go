@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/lag"
+	"github.com/streambus/streambus/wire/client/groups"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/sleep"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

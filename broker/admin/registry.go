@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client"
+	"github.com/streambus/streambus/wire/client/registryclient"
 )
 
 // Registry is a client of a schema registry with Confluent's REST API. The caller must call Close.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client/registryclient"
 )
 
 // ImportOptions configure [Registry.Import] and [Client.AdoptSchemasFrom].

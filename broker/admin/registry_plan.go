@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

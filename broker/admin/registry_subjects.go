@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client/registryclient"
 )
 
 // A snapshot is built from the listings of subjects and versions, so reading those again cannot show that they omit something.

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
-	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
+	"github.com/streambus/streambus/wire/client/groups"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

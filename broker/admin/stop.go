@@ -11,8 +11,8 @@ import (
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/sleep"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

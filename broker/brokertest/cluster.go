@@ -21,7 +21,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/backoff"
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 )
 
 // timeout bounds the wait for something that must happen. It only ends a hang.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // errKilled fails the disk operations that a killed broker still attempts.

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/tcpproxy"
+	"github.com/streambus/streambus/internal/testsupport/tcpproxy"
 )
 
 // tap forwards the clients' connections, and records the partition errors in Produce, Fetch and ListOffsets responses. Those show

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 )
 
 // runKcat runs the cells that kcat supports; it has no admin API.

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 )
 
 var errNotInstalled = errors.New("not installed")

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/streambus/streambus/internal/tcpproxy"
+	"github.com/streambus/streambus/internal/testsupport/tcpproxy"
 )
 
 // call is one API key in one version.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 )
 
 // driver runs the producers and consumers of one library. No method waits. A client's name is also its client ID, and its group

@@ -12,7 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 )
 
 // TestJavaKeyStores follows Kafka's own guide: keytool creates the key stores and trust stores, and both the broker and

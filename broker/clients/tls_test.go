@@ -21,7 +21,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // oldCopy is a log that a broker has set aside.

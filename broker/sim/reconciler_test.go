@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // reconciler is the shell around package reconcile, and a part of a process.

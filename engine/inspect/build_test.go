@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/hang"
-	"github.com/streambus/streambus/internal/flushwatch"
+	"github.com/streambus/streambus/engine/proof/flushwatch"
 	"go.uber.org/goleak"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/engine/inspect"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
 )
 
 // A follower of a compacted log receives batches with offset gaps between them. After a crash the commit log holds such

@@ -15,10 +15,10 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/uring"
 	"github.com/streambus/streambus/engine/proof/victim"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

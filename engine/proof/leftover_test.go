@@ -16,8 +16,8 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/proof/victim"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 func must(t *testing.T, err error) {

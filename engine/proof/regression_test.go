@@ -14,8 +14,8 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/engine/proof/victim"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

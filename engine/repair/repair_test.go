@@ -16,8 +16,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/engine/proof/flushwatch"
 	"github.com/streambus/streambus/engine/repair"
-	"github.com/streambus/streambus/internal/flushwatch"
 )
 
 const records = 12

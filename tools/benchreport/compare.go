@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/streambus/streambus/bench/support/regression"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/regression"
 )
 
 // addFiles adds the benchmarks of two result files to g. Nothing says that their lines were measured in pairs, so they

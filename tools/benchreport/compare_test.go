@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/regression"
+	"github.com/streambus/streambus/bench/support/regression"
 )
 
 func TestAnOutlierDoesNotHideASlowdown(t *testing.T) {

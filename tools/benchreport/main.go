@@ -18,8 +18,8 @@ import (
 	"os"
 	"regexp"
 
+	"github.com/streambus/streambus/bench/support/regression"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/regression"
 )
 
 const help = `benchreport turns results in the Go benchmark format into tables, plots and comparisons.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/golden"
+	"github.com/streambus/streambus/internal/testsupport/golden"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")

@@ -7,9 +7,9 @@ import (
 	"context"
 	"io"
 
-	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/bench/support/checks"
+	"github.com/streambus/streambus/bench/support/cpufreq"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/cpufreq"
 	"github.com/streambus/streambus/internal/humanize"
 )
 

@@ -3,7 +3,7 @@
 // Deprecated: use the governor command. This package keeps the released API working.
 package cpufreq
 
-import "github.com/streambus/streambus/internal/cpufreq"
+import "github.com/streambus/streambus/bench/support/cpufreq"
 
 // DefaultSaved is the default file in which Tree.Set saves the previous governors.
 const DefaultSaved = cpufreq.DefaultSaved

@@ -1,5 +1,5 @@
 // Command governor checks, sets and restores the CPU frequency governor for benchmarking. It is the command line of
-// internal/cpufreq and checks.Governor.
+// bench/support/cpufreq and checks.Governor.
 package main
 
 import (
@@ -10,9 +10,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/bench/support/checks"
+	"github.com/streambus/streambus/bench/support/cpufreq"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/cpufreq"
 )
 
 const help = `governor checks and sets the CPU frequency governor for benchmarking.

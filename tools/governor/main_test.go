@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/bench/support/checks"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

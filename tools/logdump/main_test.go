@@ -20,7 +20,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/flushwatch"
+	"github.com/streambus/streambus/engine/proof/flushwatch"
 )
 
 // TestMain lets the test binary act as logdump, to test exit codes and pipes with a real process.

@@ -1,5 +1,5 @@
 // Command preflight checks the machine, the disk, the network and the operational preparations before a benchmark or
-// load test. It is the command line of internal/checks.
+// load test. It is the command line of bench/support/checks.
 package main
 
 import (
@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/internal/checks"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/wire/client"
 )
 
 const help = `preflight checks the machine, the disk and the network before a benchmark or load test.

@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/internal/checks"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/tools/standins"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire/client"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -44,7 +44,7 @@ func TestPassedChecksNeedAll(t *testing.T) {
 // The file names the broker and its CA. The broker closes a connection at its second request, like Kafka's SASL listeners.
 func TestCommandConfig(t *testing.T) {
 	testenv.RealTime(t)
-	const files = "../../internal/client/testdata/"
+	const files = "../../wire/client/testdata/"
 	pair, err := tls.LoadX509KeyPair(files+"server.pem", files+"server.key")
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
 // Package harness has the servers and the load generators that the benchmarks in bench and bench/peers share. Those decide
-// what to measure and report, and internal/launch runs the processes.
+// what to measure and report, and internal/testsupport/launch runs the processes.
 //
 //	brokers.go      the commands of StreamBus and Apache Kafka
 //	process.go      a running server: its directory, CPU time and memory

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // TestClientConfigs checks the quoting of each format. Package clients runs the real clients on the output.
@@ -74,7 +74,7 @@ func TestClientConfigsReadBack(t *testing.T) {
 	for _, kind := range []string{"java", "librdkafka"} {
 		for _, mechanism := range client.Mechanisms {
 			a := clientParams{Listener: admin.Listener{Address: "[::1]:9093", Protocol: "SASL_SSL", Mechanisms: []string{mechanism}},
-				User: `a"b\c ü😀`, CA: "../../../internal/client/testdata/ca.pem"}
+				User: `a"b\c ü😀`, CA: "../../../wire/client/testdata/ca.pem"}
 			var b strings.Builder
 			if err := configs.ExecuteTemplate(&b, kind, a); err != nil {
 				t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 	"golang.org/x/term"
 )
 

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/internal/launch"
-	"github.com/streambus/streambus/internal/tcpproxy"
+	"github.com/streambus/streambus/internal/testsupport/launch"
+	"github.com/streambus/streambus/internal/testsupport/tcpproxy"
 	"github.com/streambus/streambus/tools/testenv"
 	"golang.org/x/sys/unix"
 )

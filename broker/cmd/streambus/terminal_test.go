@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/golden"
+	"github.com/streambus/streambus/internal/testsupport/golden"
 )
 
 // screens renders the output of common commands.

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // A new leader that is behind the bucket sets its log aside, and serves without waiting for the bucket (R8). This file then gathers

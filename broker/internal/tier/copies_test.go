@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 func TestObjectsForACopy(t *testing.T) {

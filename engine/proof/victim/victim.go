@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/flushwatch"
+	"github.com/streambus/streambus/engine/proof/flushwatch"
 )
 
 // cacheBytes is small, so that some reads are served from memory and some from files.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"

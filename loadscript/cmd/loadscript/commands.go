@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -22,6 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/docgen"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // scriptCommand builds run, check or plan, which share their command-line parsing.

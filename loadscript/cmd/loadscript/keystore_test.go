@@ -15,7 +15,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 )
 
 func TestPKCS12Stores(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/streambus/streambus/internal/browser"
+	"github.com/streambus/streambus/internal/testsupport/browser"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

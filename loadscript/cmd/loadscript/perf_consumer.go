@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/wire/client"
 )
 
 const consumerPerfLong = `Takes the command line of Kafka's kafka-consumer-perf-test, and prints the same columns. The former flags --messages,

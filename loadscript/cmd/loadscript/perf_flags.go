@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/properties"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // perfFlags are the flags that kafka-producer-perf-test and kafka-consumer-perf-test have in common.

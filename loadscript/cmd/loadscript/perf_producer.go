@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/wire/client"
 )
 
 const producerPerfLong = `Takes the command line of Kafka's kafka-producer-perf-test, and prints the same final line. The former flags

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // plainScript runs if the command line names no script; the flags are then its parameters.

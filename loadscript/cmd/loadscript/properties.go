@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // clientFiles are the files with client properties. Either is empty if the command line does not name it.

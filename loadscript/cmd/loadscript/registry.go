@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/schema"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // registryFlags configure the schema registry.

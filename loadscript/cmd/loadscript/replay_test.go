@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire/client/registryclient"
 )
 
 type registered = registryclient.Version

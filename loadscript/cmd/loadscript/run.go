@@ -12,8 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/internal/checks"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
@@ -22,6 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // runOptions holds the command-line options of a run, apart from the plan.

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // tinyPlan offers 300 records in 0.3 s. Its latency threshold keeps a busy machine from invalidating the run; see the

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // securityFlags configure TLS and SASL authentication. Except for the stores, they have the

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/datafile"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // useRegistry lets the script read subjects from the registry that the flags will name.

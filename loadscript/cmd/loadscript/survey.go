@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // surveyTimeout limits how long plan waits for the cluster; the plan is printed regardless.

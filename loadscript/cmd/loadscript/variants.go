@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
@@ -26,6 +25,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/sweep"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // variantFlags are the flags of run that each variant of a sweep can set for itself.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/streambus/streambus/internal/browser"
+	"github.com/streambus/streambus/internal/testsupport/browser"
 )
 
 func TestPageLayout(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/golden"
 	"github.com/streambus/streambus/internal/stats"
+	"github.com/streambus/streambus/internal/testsupport/golden"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // The checks that the user can waive.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // A run that lacks a permission ends before it sends anything, and names the ACL that it needs.

@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/fault"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/setup"
 	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // Options configures Run. Brokers is required; all other fields have defaults.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/standins"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // certified returns a TLS configuration for 127.0.0.1 and a pool that trusts it.

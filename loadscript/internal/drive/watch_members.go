@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/wire/client/groups"
 )
 
 // describeInterval is the time between two requests for a watched group's members.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/internal/backoff"
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/stamps"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // ErrUnreachable wraps an error that prevented the use of the cluster. The measurement is missing or incomplete.

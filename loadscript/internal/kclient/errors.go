@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // Explain turns a connection error into one that names the likely cause and a remedy. limit is the timeout that

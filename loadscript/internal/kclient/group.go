@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/groups"
+	"github.com/streambus/streambus/wire/client/groups"
 )
 
 // Group is a consumer group as its coordinator describes it, with respect to one topic.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/capture"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/properties"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // driver holds the client and topic settings of a driver file:

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/wire/client"
 )
 
 const smallWorkload = `

@@ -15,12 +15,12 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // Limits of a workload.

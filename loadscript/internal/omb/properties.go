@@ -12,10 +12,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/properties"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // joinedProperty matches a second property in a value, as results from a block that YAML has folded into one line.

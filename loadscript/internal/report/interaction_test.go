@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/browser"
+	"github.com/streambus/streambus/internal/testsupport/browser"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

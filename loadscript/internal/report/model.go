@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	preflight "github.com/streambus/streambus/internal/checks"
+	preflight "github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	preflight "github.com/streambus/streambus/internal/checks"
+	preflight "github.com/streambus/streambus/bench/support/checks"
 )
 
 // Failed preflight checks appear in the summary and the page header; passed ones appear only in the details.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/golden"
 	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/internal/testsupport/golden"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	preflight "github.com/streambus/streambus/internal/checks"
+	preflight "github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/capture"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

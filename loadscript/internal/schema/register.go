@@ -11,8 +11,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 	"github.com/streambus/streambus/wire/schema/proto"
 )

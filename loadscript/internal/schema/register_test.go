@@ -17,8 +17,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client/registryclient"
 )
 
 // fakeRegistry has one version per subject, and identifies a schema by the body of its registration.

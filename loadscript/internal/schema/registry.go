@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/registryclient"
+	"github.com/streambus/streambus/wire/client/registryclient"
 )
 
 const requestTimeout = 10 * time.Second

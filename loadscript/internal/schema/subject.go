@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/internal/registryclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/wire/client"
 )
 
 const inFlight = "max.in.flight.requests.per.connection"

@@ -3,7 +3,7 @@ package kafka
 import (
 	"errors"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

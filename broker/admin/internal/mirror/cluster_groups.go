@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
-	"github.com/streambus/streambus/internal/groups"
+	"github.com/streambus/streambus/wire/client/groups"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

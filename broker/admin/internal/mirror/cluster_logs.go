@@ -12,7 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/groups"
 	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/wire/client/groups"
 )
 
 // ReverseOptions say what Reverse may do. Of Options it uses Topics, Replicas, ACLs, Waivers and the notes of Show.

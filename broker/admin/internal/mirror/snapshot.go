@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
-	"github.com/streambus/streambus/internal/groups"
+	"github.com/streambus/streambus/wire/client"
+	"github.com/streambus/streambus/wire/client/groups"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

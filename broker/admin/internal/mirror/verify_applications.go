@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/streambus/streambus/internal/groups"
+	"github.com/streambus/streambus/wire/client/groups"
 )
 
 // checkApplications names the groups of the mirrored topics that could not join on StreamBus.

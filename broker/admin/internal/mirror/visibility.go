@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
-	"github.com/streambus/streambus/internal/client"
-	"github.com/streambus/streambus/internal/groups"
+	"github.com/streambus/streambus/wire/client"
+	"github.com/streambus/streambus/wire/client/groups"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )

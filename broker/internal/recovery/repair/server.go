@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Server handles the calls of other brokers' repairs.

@@ -3,7 +3,7 @@ package partition
 import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // Committed returns the offset below which a log's records are known to be committed: its high watermark, or how far its

@@ -3,7 +3,7 @@ package partition
 import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Follower has the operations of a follower replica. Only one goroutine at a time may use it.

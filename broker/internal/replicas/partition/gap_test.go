@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/internal/enginectl"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
+	"github.com/streambus/streambus/engine/enginectl"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // TestFollowerCrossesFinalGap copies a log that has batches at offsets 0 and 1, and ends at 7.

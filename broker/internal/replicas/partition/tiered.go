@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // SetRemoteStart makes LogStart ask f, which returns the start that is committed for a tiered partition, if any. Call it

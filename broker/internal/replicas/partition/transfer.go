@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // ErrTransferring reports that a leadership transfer is in progress. Shortly, either the new leader or this one accepts

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/enginectl/replicalog"
+	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // replicaManager opens and removes this broker's replicas, and gives them their roles from the metadata.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/setaside"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 var copyStates = map[enginectl.CopyState]string{

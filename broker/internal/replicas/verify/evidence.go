@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/internal/backoff"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // A broker asks the leader about each of its pending copies until it has the evidence that settles it (V7). The engine lists

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // runWitnesses deletes the unconfirmed copies that are reconcile.Witnessed, until ctx ends. A replica that has left the ISR never

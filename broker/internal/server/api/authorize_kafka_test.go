@@ -19,7 +19,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 	"github.com/streambus/streambus/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // ProducerBytes estimates the memory of one producer in one partition.

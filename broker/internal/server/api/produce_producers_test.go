@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 func TestFloodOfProducersLeavesRoomForOthers(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )

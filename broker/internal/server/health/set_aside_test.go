@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 func TestSetAsideProblems(t *testing.T) {

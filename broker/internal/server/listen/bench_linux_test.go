@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/bare"
-	"github.com/streambus/streambus/internal/benchrun"
+	"github.com/streambus/streambus/bench/support/benchrun"
 )
 
 var _ = benchrun.StorageFlags()

@@ -14,7 +14,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/testsupport/overdue"
 	"github.com/streambus/streambus/internal/child"
-	"github.com/streambus/streambus/internal/launch"
+	"github.com/streambus/streambus/internal/testsupport/launch"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -15,12 +15,12 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/segment"
-	"github.com/streambus/streambus/internal/enginectl"
 )
 
 // Prediction is a plan, and what the files must look like after it.

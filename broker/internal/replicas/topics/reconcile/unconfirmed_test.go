@@ -6,7 +6,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/internal/enginectl"
+	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // membershipAfter returns the membership of a replica that has seen a role in each of some leader epochs. It was outside the ISR

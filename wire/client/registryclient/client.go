@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/internal/client"
 	"github.com/streambus/streambus/internal/sleep"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // Requests is the number of concurrent requests for which a Client keeps connections.

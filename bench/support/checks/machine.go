@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/streambus/streambus/internal/cpufreq"
+	"github.com/streambus/streambus/bench/support/cpufreq"
 	"github.com/streambus/streambus/internal/humanize"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/internal/cpufreq"
+	"github.com/streambus/streambus/bench/support/cpufreq"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // saved writes a file as a Windows editor does, with a byte-order mark and CRLF.

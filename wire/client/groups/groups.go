@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/internal/client"
+	"github.com/streambus/streambus/wire/client"
 )
 
 // Type is the rebalance protocol of a group. List may return others than those of Kafka 4.4.

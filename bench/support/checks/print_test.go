@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/streambus/streambus/internal/golden"
+	"github.com/streambus/streambus/internal/testsupport/golden"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
