@@ -40,8 +40,8 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		"engine/disk/x.go":                     {Module + "/engine/batch", "engine/disk may import"},
 		"wire/x_test.go":                       {Module + "/engine/disk", "wire may import"},
 		"wire/x.go":                            {Module + "/engine/batch", "wire may import"}, // allowed in tests only
-		"loadscript/internal/drive/x.go":       {Module + "/broker", "drive may import"},
-		"loadscript/internal/drive/y.go":       {Module + "/engine", "drive may import"},
+		"loadscript/internal/run/drive/x.go":   {Module + "/broker", "drive may import"},
+		"loadscript/internal/run/drive/y.go":   {Module + "/engine", "drive may import"},
 		"loadscript/internal/measure/x.go":     {Module + "/loadscript/internal/evaluate", "measure may import"},
 		"broker/x.go":                          {Module + "/loadscript/internal/plan", "broker may import"},
 		"newplace/x.go":                        {Module + "/engine", "no rule"},

@@ -17,12 +17,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/omb"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/script"
-	"github.com/streambus/streambus/loadscript/internal/script/diag"
-	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
+	"github.com/streambus/streambus/loadscript/internal/plan/omb"
+	"github.com/streambus/streambus/loadscript/internal/plan/script"
+	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -202,7 +202,7 @@ func (f *scriptFlags) security(brokers []string) (client.Security, error) {
 func (f *scriptFlags) read(ctx context.Context, path string, settings []script.Setting, stderr io.Writer) (*script.Script, error) {
 	if f.omb == "" {
 		o := f.options(path, settings, stderr)
-		o.Defaults = tuning.Defaults(f.files.config, plan.Defaults{})
+		o.Defaults = clientprops.Defaults(f.files.config, plan.Defaults{})
 		f.defaults = o.Defaults
 		registry, err := f.registry(f.namedBrokers())
 		switch {
@@ -330,7 +330,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 		return nil, err
 	}
 	if f.omb == "" {
-		tuning.Reconcile(f.files.config, f.defaults, out.plan)
+		clientprops.Reconcile(f.files.config, f.defaults, out.plan)
 		f.files.config.Ignore("set start and commit in the script's consume()", "auto.offset.reset", "enable.auto.commit",
 			"auto.commit.interval.ms")
 	}

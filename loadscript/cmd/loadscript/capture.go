@@ -17,15 +17,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/capture"
-	"github.com/streambus/streambus/loadscript/internal/datafile"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
-	"github.com/streambus/streambus/loadscript/internal/mask"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/recorder"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/script/units"
+	"github.com/streambus/streambus/loadscript/internal/plan/script/units"
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
+	"github.com/streambus/streambus/loadscript/internal/records/datafile"
+	"github.com/streambus/streambus/loadscript/internal/records/mask"
+	"github.com/streambus/streambus/loadscript/internal/records/recorder"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/kclient"
 )
 
 const captureLong = `Copies a time range of topics into a file, with keys, headers, tombstones, partitions and timestamps. A script sends

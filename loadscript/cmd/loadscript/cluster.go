@@ -15,11 +15,11 @@ import (
 
 	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/tempdir"
-	"github.com/streambus/streambus/loadscript/internal/cluster"
-	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/plan/script"
+	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
 )
 
 // clusterFlags select the cluster that a run starts.

@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/drill"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/run/drill"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/kclient"
 )
 
 // drillFlags hold the commands with which a run disrupts the user's own cluster.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/plan/script"
 )
 
 // formatFlags mirror gofmt's flags.

@@ -16,8 +16,8 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

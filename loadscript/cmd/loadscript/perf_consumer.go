@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -83,7 +83,7 @@ func (f *consumerPerf) check() (err error) {
 
 // read returns the consumer that the flags and the properties describe.
 func (f *consumerPerf) read(properties *client.Properties) drive.CountedRead {
-	d := tuning.Defaults(properties, plan.Defaults{ConsumerID: "perf-consumer-client"})
+	d := clientprops.Defaults(properties, plan.Defaults{ConsumerID: "perf-consumer-client"})
 	flow := plan.Consume{
 		Topic: plan.Topic{Name: f.topic}, Group: cmp.Or(f.group, fmt.Sprint("perf-consumer-", rand.Uint32())),
 		ClientID: d.ConsumerID, Isolation: d.Isolation, Fetch: d.Fetch, Commit: plan.Commit{Kind: "every", Every: 5 * time.Second},
@@ -96,9 +96,9 @@ func (f *consumerPerf) read(properties *client.Properties) drive.CountedRead {
 	if properties.Take("enable.auto.commit") == "false" {
 		flow.Commit.Kind = "none"
 	} else {
-		tuning.Milliseconds(properties, "auto.commit.interval.ms", &flow.Commit.Every, 100*time.Millisecond, plan.MaxDuration)
+		clientprops.Milliseconds(properties, "auto.commit.interval.ms", &flow.Commit.Every, 100*time.Millisecond, plan.MaxDuration)
 	}
-	tuning.Reconcile(properties, d, &plan.Plan{Scenarios: []plan.Scenario{{Consume: []plan.Consume{flow}}}})
+	clientprops.Reconcile(properties, d, &plan.Plan{Scenarios: []plan.Scenario{{Consume: []plan.Consume{flow}}}})
 	timeout := time.Duration(min(f.timeoutMs, plan.MaxDuration.Milliseconds())) * time.Millisecond
 	return drive.CountedRead{Flow: flow, Pattern: f.pattern, Records: f.records, Timeout: timeout}
 }

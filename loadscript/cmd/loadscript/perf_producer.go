@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/tuning"
+	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -152,7 +152,7 @@ var javaProducer = plan.Defaults{ProducerID: "perf-producer-client", Acks: "all"
 
 // plan returns a scenario for the warm-up, if there is one, and a scenario for the other records.
 func (f *producerPerf) plan(properties *client.Properties, transactional bool) (*plan.Plan, error) {
-	d := tuning.Defaults(properties, javaProducer)
+	d := clientprops.Defaults(properties, javaProducer)
 	flow := plan.Produce{
 		Topic: plan.Topic{Name: f.topic, Keep: true}, Producers: 1, NoProbes: true, NoStamps: !f.verify, JavaBatch: true,
 		Key:  plan.Key{Kind: perfKeys[f.keys], N: f.keyRange, Format: "decimal"},
@@ -195,7 +195,7 @@ func (f *producerPerf) plan(properties *client.Properties, transactional bool) (
 	if problems := p.Check(); len(problems) > 0 {
 		return nil, usagef("%s", problems[0].Message)
 	}
-	tuning.Reconcile(properties, d, p)
+	clientprops.Reconcile(properties, d, p)
 	return p, nil
 }
 

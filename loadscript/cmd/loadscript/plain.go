@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/schema"
-	"github.com/streambus/streambus/loadscript/internal/script"
-	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/plan/script"
+	"github.com/streambus/streambus/loadscript/internal/prepare/setup"
+	"github.com/streambus/streambus/loadscript/internal/records/schema"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/kclient"
 	"github.com/streambus/streambus/wire/client"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/schema"
+	"github.com/streambus/streambus/loadscript/internal/records/schema"
 	"github.com/streambus/streambus/wire/client"
 )
 

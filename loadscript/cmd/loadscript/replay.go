@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/capture"
-	"github.com/streambus/streambus/loadscript/internal/datafile"
-	"github.com/streambus/streambus/loadscript/internal/gen"
-	"github.com/streambus/streambus/loadscript/internal/mask"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/schema"
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
+	"github.com/streambus/streambus/loadscript/internal/records/datafile"
+	"github.com/streambus/streambus/loadscript/internal/records/gen"
+	"github.com/streambus/streambus/loadscript/internal/records/mask"
+	"github.com/streambus/streambus/loadscript/internal/records/schema"
 )
 
 // maskFlags are the flags for masking that captures and replays share.

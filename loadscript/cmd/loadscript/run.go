@@ -14,13 +14,13 @@ import (
 
 	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/cluster"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/live"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/measure/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/schema"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
+	"github.com/streambus/streambus/loadscript/internal/records/schema"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 	"github.com/streambus/streambus/wire/client"
 )
 

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/records/gen"
 )
 
 const (

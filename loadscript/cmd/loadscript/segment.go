@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/distributed"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // segmentFlags holds --segment and its related flags.

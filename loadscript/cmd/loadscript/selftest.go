@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/mock"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/prepare/mock"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
 )
 
 const selftestLong = `Tests loadscript against an in-process broker with injected faults: it loses an acknowledged record, duplicates one,

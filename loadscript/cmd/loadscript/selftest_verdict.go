@@ -13,12 +13,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/distributed"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/mock"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/prepare/mock"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // verdictCase is a run in which a wrong verdict is easy to give.

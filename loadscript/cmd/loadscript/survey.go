@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/kclient"
 	"github.com/streambus/streambus/wire/client"
 )
 

@@ -18,13 +18,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/internal/tempdir"
-	"github.com/streambus/streambus/loadscript/internal/cluster"
-	"github.com/streambus/streambus/loadscript/internal/drive"
-	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/sweep"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/script"
-	"github.com/streambus/streambus/loadscript/internal/sweep"
+	"github.com/streambus/streambus/loadscript/internal/plan/script"
+	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
+	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/run/kclient"
 	"github.com/streambus/streambus/wire/client"
 )
 

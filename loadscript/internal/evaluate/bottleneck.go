@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // causes lists the possible bottlenecks. The first with evidence is reported, so each precedes those that it can mimic:

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/measure/reply"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/reply"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // aboutApplication reports whether the user's application can have caused the symptom.

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
-	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
+	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure/reply"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/reply"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/watch"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/run/pace"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // Outcome is what is known about a scenario besides its metrics. A live run and a merge of segments both fill it in.
@@ -30,9 +30,9 @@ type Outcome struct {
 
 	Topics    []Topic // in script order
 	Consumers Consumers
-	Watched   map[string]watch.Result // only groups that could be measured
-	Replies   reply.Totals            // for a scenario with replies(…)
-	Hook      *HookResult             // nil without a verify hook
+	Watched   map[string]groupwatch.Result // only groups that could be measured
+	Replies   reply.Totals                 // for a scenario with replies(…)
+	Hook      *HookResult                  // nil without a verify hook
 
 	ShareGroups []ledger.ShareVerdict // in script order
 

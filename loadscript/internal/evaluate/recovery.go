@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 )
 
 // Recovery time is measured from the per-second rows:

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // A topic's rate counts by acknowledgement time, like the overall rate.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
-	"github.com/streambus/streambus/loadscript/internal/workload"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // trend evaluates a limit on a metric's slope, in bounded memory.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 )
 
 const (

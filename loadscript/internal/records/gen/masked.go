@@ -1,0 +1,113 @@
+package gen
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
+	"github.com/streambus/streambus/loadscript/internal/records/datafile"
+	"github.com/streambus/streambus/loadscript/internal/records/mask"
+)
+
+// openCapture gives the scope the records of a replay. The cursor masks them and translates their schema IDs as it reads
+// ahead, so nothing that uses it can see an original.
+func (s *scope) openCapture(flow *plan.Produce) error {
+	source, err := datafile.Decode(flow.Value.File.Source[0])
+	if err != nil {
+		return err
+	}
+	replay, schemas := flow.Replay, source.Selection.Metadata.Schemas
+	masker, err := NewMasker(flow, schemas)
+	if err != nil {
+		return err
+	}
+	masks, audit := flow.Masks(), mask.Audit{Skip: replay.SkipUnmaskable}
+	translator := capture.Translator{IDs: replay.SchemaIDs}
+	s.schemas = resolver(schemas, translator)
+	s.capture, err = datafile.Captured(source, func(r *capture.Record) (bool, error) {
+		if masks {
+			if keep, err := audit.Apply(masker, r); !keep {
+				return false, err
+			}
+		}
+		translator.Apply(r)
+		return true, nil
+	})
+	return err
+}
+
+// resolver finds schemas by the IDs that a translator gives them.
+func resolver(schemas []capture.Schema, t capture.Translator) mask.Resolver {
+	return func(part capture.Part, id []byte) *capture.Schema {
+		for i, s := range schemas {
+			if translated := t.IDs[part][string(s.ID)]; translated != nil {
+				s.ID = translated
+			}
+			if s.Part == part && bytes.Equal(s.ID, id) {
+				return &schemas[i]
+			}
+		}
+		return nil
+	}
+}
+
+// MaskRules returns the rules for the mask and the fields of a replay.
+func MaskRules(flow *plan.Produce) ([]mask.Rule, error) {
+	replay := flow.Replay
+	rules, err := mask.ParseRules(replay.Mask)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range flow.Value.Fields {
+		rule := mask.Rule{Name: f.Name, Part: capture.Value, Deferred: !isPersonal(f.Value), Address: f.Value.Kind == plan.ValueEmail}
+		rule.Edit = !hasPersonal(f.Value)
+		rule.Path, rule.Optional = strings.CutSuffix(f.Name, "?")
+		if !rule.Deferred {
+			if rule.With, err = pseudonymous(f.Value, replay.Secret); err != nil {
+				return nil, err
+			}
+		}
+		rules = append(rules, rule)
+	}
+	mask.AllowCopies(rules, replay.AllowCopies)
+	return rules, nil
+}
+
+// NewMasker returns the masker for the MaskRules of a replay.
+func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, error) {
+	replay := flow.Replay
+	rules, err := MaskRules(flow)
+	if err != nil {
+		return nil, err
+	}
+	return mask.New(mask.Options{
+		Topic: replay.Topic, Rules: rules, Secret: replay.Secret, Resolve: resolver(schemas, capture.Translator{}),
+		DropsKey: flow.Key.Kind != "captured", DropsHeader: func(name []byte) bool { return !KeepsHeader(flow, name) },
+	}), nil
+}
+
+// isPersonal reports whether a field's generator stands for a person, who must stay the same in all records. Other
+// generators give each record a new value, which a capture that starts again needs for its IDs.
+func isPersonal(v plan.Value) bool {
+	return v.Shared == 0 && slices.Contains([]string{plan.ValueEmail, plan.ValueName}, v.Kind)
+}
+
+// hasPersonal reports whether a field's generator makes up a name or an e-mail address anywhere. Such a field hides data.
+func hasPersonal(v plan.Value) (found bool) {
+	v.Walk(func(v *plan.Value) { found = found || v.Kind == plan.ValueEmail || v.Kind == plan.ValueName })
+	return found
+}
+
+// pseudonymous returns a generator of JSON whose value depends only on the secret and the original.
+func pseudonymous(v plan.Value, secret []byte) (with func(dst, original []byte) []byte, err error) {
+	c := newCompiler(0, 0, 1, newScope())
+	c.reseeded = &reseeded{}
+	g, pseudonyms := c.values(), mask.NewPseudonyms(secret)
+	g.root, err = c.json(v)
+	return func(dst, original []byte) []byte {
+		c.reseeded.to(pseudonyms.Seed(original))
+		return g.Append(dst, 0)
+	}, err
+}

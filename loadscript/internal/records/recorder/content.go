@@ -1,0 +1,145 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
+	"github.com/streambus/streambus/loadscript/internal/records/mask"
+	"github.com/streambus/streambus/loadscript/internal/records/schema"
+)
+
+// These errors say that Options.Mask does not fit the records, and that Options.Registry has failed.
+var (
+	ErrMask     = errors.New("--mask")
+	ErrRegistry = errors.New("--schema-registry")
+)
+
+// codecs is indexed by the compression type of a record batch.
+var codecs = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
+
+// keptSettings decide which records a topic accepts and how it stores them. Replication and retention are omitted,
+// because they depend on the cluster.
+var keptSettings = []string{"cleanup.policy", "compression.type", "delete.retention.ms", "max.message.bytes",
+	"message.timestamp.type", "min.compaction.lag.ms"}
+
+// content masks the records of one pass over the topics, and collects their metadata.
+type content struct {
+	topics map[string]*topicContent
+	audit  mask.Audit
+}
+
+type topicContent struct {
+	masker *mask.Masker
+	// catalog is nil without a registry.
+	catalog *schema.Catalog
+	byCodec [len(codecs)]int64
+	// withID counts the values that seem to have a schema ID.
+	withID, records int64
+}
+
+func newContent(ctx context.Context, opts Options) *content {
+	c := &content{topics: map[string]*topicContent{}, audit: mask.Audit{Skip: opts.SkipUnmaskable}}
+	for _, name := range opts.Topics {
+		t := &topicContent{}
+		resolve := func(capture.Part, []byte) *capture.Schema { return nil }
+		if opts.Registry != nil {
+			t.catalog = opts.Registry.Catalog(name)
+			resolve = func(p capture.Part, id []byte) *capture.Schema { return t.catalog.Resolve(ctx, p, id) }
+		}
+		t.masker = mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Resolve: resolve})
+		c.topics[name], c.audit.Maskers = t, append(c.audit.Maskers, t.masker)
+	}
+	return c
+}
+
+// admit masks a record, and reports whether it may be written.
+func (c *content) admit(ctx context.Context, r *capture.Record, codec uint8) (bool, error) {
+	t := c.topics[string(r.Topic)]
+	keep, err := c.audit.Apply(t.masker, r)
+	if t.catalog != nil {
+		t.catalog.Add(ctx, r)
+		if err := t.catalog.Err(); err != nil {
+			return false, fmt.Errorf("%w: %w", ErrRegistry, err)
+		}
+	}
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", ErrMask, err)
+	}
+	t.records++
+	if int(codec) < len(codecs) {
+		t.byCodec[codec]++
+	}
+	if capture.LikelySchemaID(r.Value, r.SchemaHeader(capture.Value)) {
+		t.withID++
+	}
+	return keep, nil
+}
+
+// rehearse masks all records without writing them. The originals in a copy or behind a mistyped path would
+// otherwise be on the disk by the time that the capture is refused.
+func (r *recorder) rehearse(ctx context.Context) error {
+	if len(r.opts.Mask) == 0 {
+		return nil
+	}
+	trial, progress := *r, r.opts.Progress
+	trial.content, trial.spans = newContent(ctx, r.opts), nil
+	trial.content.audit.Survey = true
+	trial.opts.Progress = func(done float64) { progress(done / 2) }
+	r.opts.Progress = func(done float64) { progress((1 + done) / 2) }
+	for _, s := range r.spans {
+		trial.spans = append(trial.spans, new(*s))
+	}
+	if trial.remaining() == 0 {
+		return nil
+	}
+	if err := trial.copy(ctx); err != nil {
+		return err
+	}
+	findings, err := trial.content.audit.Judge()
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrMask, err)
+	}
+	r.result.Notes, r.result.Warnings = findings.Notes, findings.Warnings
+	return nil
+}
+
+// metadata describes the topics after their records are written, and notes what a replay will lack.
+func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
+	defer cancel()
+	note := func(format string, args ...any) {
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf(format, args...))
+	}
+	// A failure leaves topics out of the result, and each of those gets a note.
+	configs, _ := r.admin.DescribeTopicConfigs(ctx, r.topics.Names()...)
+	all := map[string]capture.Metadata{}
+	for _, name := range r.topics.Names() {
+		t := r.content.topics[name]
+		m := capture.Metadata{Codec: codecs[slices.Index(t.byCodec[:], slices.Max(t.byCodec[:]))], Settings: map[string]string{},
+			MaskedKeys: mask.ChangesKeys(r.opts.Mask, name), Registry: t.catalog != nil}
+		described, err := configs.On(name, nil)
+		if err != nil || described.Err != nil {
+			note("the settings of topic %s could not be read, so a replay uses the defaults; they need the DescribeConfigs ACL", name)
+		}
+		for _, c := range described.Configs {
+			if slices.Contains(keptSettings, c.Key) && c.Value != nil && c.Source != kmsg.ConfigSourceDefaultConfig {
+				m.Settings[c.Key] = *c.Value
+			}
+		}
+		if t.catalog != nil {
+			t.catalog.Describe(&m)
+		} else if 2*t.withID > t.records {
+			note("the values of topic %s have schema IDs; a replay can translate them only if you capture with --schema-registry", name)
+		}
+		if m.Unresolved != "" {
+			note("topic %s: %s, so a replay cannot translate them; check that it is the registry of this cluster", name, m.Unresolved)
+		}
+		all[name] = m
+	}
+	return all
+}

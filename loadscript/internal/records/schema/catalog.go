@@ -1,0 +1,187 @@
+package schema
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
+	"github.com/streambus/streambus/wire/client/registryclient"
+	"github.com/streambus/streambus/wire/schema"
+)
+
+// A Catalog decodes the first catalogSamples records of each ID, and keeps at most maxCatalogText of a topic's schemas.
+const (
+	catalogSamples = 100
+	maxCatalogText = 16 << 20
+)
+
+// Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
+// can have the same ID, so a schema counts only if it decodes most of its samples. It is not safe for concurrent use.
+type Catalog struct {
+	registry *Registry
+	topic    string
+	parts    [capture.Parts]catalogPart
+	text     int
+	err      error
+}
+
+type catalogPart struct {
+	// entries holds nil for an ID that the registry lacks.
+	entries map[string]*catalogEntry
+	// missing counts those IDs by capture.LikelySchemaID, so that other binary data cannot use up the lookups.
+	missing map[bool]int
+	// likely counts the records with a likely ID, and unknown those of them without an entry.
+	records, likely, unknown int64
+}
+
+type catalogEntry struct {
+	capture.Schema
+	parsed           *schema.Schema
+	samples, decoded int
+}
+
+// Catalog returns an empty catalog.
+func (r *Registry) Catalog(topic string) *Catalog {
+	c := &Catalog{registry: r, topic: topic}
+	for p := range c.parts {
+		c.parts[p] = catalogPart{entries: map[string]*catalogEntry{}, missing: map[bool]int{}}
+	}
+	return c
+}
+
+// Err returns the first failure of the registry, after which the catalog is incomplete.
+func (c *Catalog) Err() error { return c.err }
+
+// Resolve returns the schema of a capture.SchemaID, or nil.
+func (c *Catalog) Resolve(ctx context.Context, p capture.Part, id []byte) *capture.Schema {
+	if e := c.entry(ctx, p, id); e != nil {
+		return &e.Schema
+	}
+	return nil
+}
+
+func (c *Catalog) entry(ctx context.Context, p capture.Part, id []byte) *catalogEntry {
+	part := &c.parts[p]
+	e, known := part.entries[string(id)]
+	likely := capture.LikelySchemaID(id, nil)
+	if known || id == nil || c.err != nil || part.missing[likely] == maxFailedLookups {
+		return e
+	}
+	e = &catalogEntry{Schema: capture.Schema{Part: p, ID: bytes.Clone(id)}}
+	found, err := c.registry.fetch(ctx, c.topic, &e.Schema)
+	if found && err == nil {
+		e.parsed, err = e.Parse()
+	}
+	switch {
+	case err != nil:
+		e, c.err = nil, fmt.Errorf("a %s schema of topic %s: %w", p, c.topic, err)
+	case !found:
+		e = nil
+		part.missing[likely]++
+	case c.text+e.parsed.Size() > maxCatalogText:
+		e, c.err = nil, fmt.Errorf("the schemas of topic %s exceed %dMiB", c.topic, maxCatalogText>>20)
+	default:
+		c.text += e.parsed.Size()
+	}
+	part.entries[string(id)] = e
+	return e
+}
+
+// fetch completes a schema that has its part and ID, and reports whether the registry has it.
+func (r *Registry) fetch(ctx context.Context, topic string, s *capture.Schema) (found bool, err error) {
+	defer r.client.Close()
+	frame, _ := schema.ReadFrame(s.ID, nil) // The ID is valid.
+	subject := s.Part.Subject(topic)
+	s.Definition, err = r.result(r.client.SchemaByID(ctx, frame.String(), subject))
+	// A registry with ACLs denies an ID that it lacks, and an old one has no path for GUIDs.
+	if registryclient.IsMissing(err) || registryclient.HasStatus(err, http.StatusForbidden) ||
+		(frame.ByGUID && registryclient.HasStatus(err, http.StatusNotFound)) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	_, imports, err := r.complete(ctx, subject, s.Definition)
+	if err != nil {
+		return false, err
+	}
+	for _, i := range imports {
+		s.References = append(s.References, i.Version)
+	}
+	var versions []registryclient.Version
+	path := fmt.Sprintf("/schemas/ids/%d/versions?deleted=true&subject=%s", s.Definition.ID, url.QueryEscape(s.Definition.Subject))
+	err = r.client.Call(ctx, http.MethodGet, path, nil, &versions)
+	if isRefusal(err) {
+		// Not every registry or account can list the subjects of an ID.
+		return true, nil
+	}
+	s.Subjects = map[string]int{}
+	for _, v := range versions {
+		s.Subjects[v.Subject] = v.Version
+	}
+	return true, err
+}
+
+// isRefusal reports whether a working registry has declined an authenticated request.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*registryclient.StatusError](err)
+	return ok && e.Status/100 == 4 && e.Status != http.StatusUnauthorized && e.Status != http.StatusTooManyRequests
+}
+
+// Add notes the schemas of a record.
+func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
+	for p := range capture.Parts {
+		data, header, part := *r.Data(p), r.SchemaHeader(p), &c.parts[p]
+		if data == nil {
+			continue
+		}
+		part.records++
+		e := c.entry(ctx, p, capture.SchemaID(data, header))
+		if capture.LikelySchemaID(data, header) {
+			part.likely++
+			if e == nil {
+				part.unknown++
+			}
+		}
+		if e == nil {
+			continue
+		}
+		e.Inline = e.Inline || header == nil
+		if e.samples < catalogSamples {
+			e.samples++
+			frame, _ := schema.ReadFrame(data, header) // The data has an ID.
+			if _, err := e.parsed.Decode(nil, frame); err == nil {
+				e.decoded++
+			}
+		}
+	}
+}
+
+// Describe sets the schemas of the metadata, and what is unresolved.
+func (c *Catalog) Describe(m *capture.Metadata) {
+	for p := range capture.Parts {
+		part, before, problem := &c.parts[p], len(m.Schemas), ""
+		if part.unknown > 0 {
+			problem = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
+		}
+		for _, id := range slices.Sorted(maps.Keys(part.entries)) {
+			switch e := part.entries[id]; {
+			case e == nil || e.samples == 0:
+			case 2*e.decoded >= e.samples:
+				m.Schemas = append(m.Schemas, e.Schema)
+			default:
+				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
+			}
+		}
+		// In a part that has no schemas, a few records can start like an ID by chance.
+		if problem != "" && (len(m.Schemas) > before || 100*part.likely > part.records) {
+			m.Unresolved = problem
+		}
+	}
+}
