@@ -5,7 +5,7 @@ LDFLAGS   := -checklinkname=0
 PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
 MODULE     = $(shell $(GO) list -m)
 TOOL       = $(GO) tool -modfile=tools/dev/go.mod
-PROGRESS  := sh tools/progress.sh
+PROGRESS  := sh tools/dev/progress.sh
 .DEFAULT_GOAL := help
 
 # A line "##@ Heading" starts or continues a group of targets. The groups are listed in the order of their first line.
@@ -310,7 +310,7 @@ lint-python: ## type-check the Python programs with mypy; needs .ci/install clie
 
 .PHONY: lint-js
 lint-js: ## type-check the JavaScript against its JSDoc types with tsc; needs .ci/install clients tsc
-	for project in tools/tsc/tsconfig.*.json; do bin/tsc/node_modules/.bin/tsc --project $$project || exit; done
+	for project in tools/dev/tsc/tsconfig.*.json; do bin/tsc/node_modules/.bin/tsc --project $$project || exit; done
 
 # actionlint is not in go.mod, so that it adds nothing to the product's dependencies.
 .PHONY: lint-workflows
