@@ -8,8 +8,6 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
-
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestList(t *testing.T) {
@@ -48,7 +46,7 @@ func TestBuild(t *testing.T) {
 // Helm and GoReleaser cannot read the list.
 func TestCopiesOfTheVersion(t *testing.T) {
 	for file, key := range map[string]string{"deploy/helm/streambus/Chart.yaml": "version", ".goreleaser.yaml": "  version_template"} {
-		text, err := os.ReadFile(filepath.Join(testenv.Root(), file))
+		text, err := os.ReadFile(filepath.Join("../..", file))
 		if want := key + ": " + Semantic(); err != nil || !strings.Contains(string(text), "\n"+want+"\n") {
 			t.Errorf("%s lacks the line %q: %v", file, want, err)
 		}
@@ -57,7 +55,7 @@ func TestCopiesOfTheVersion(t *testing.T) {
 
 // A reader cannot order commits.
 func TestPagesNameVersions(t *testing.T) {
-	pages, root := 0, os.DirFS(testenv.Root())
+	pages, root := 0, os.DirFS("../..")
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && (path == "bin" || path == ".git" || path == "dist") {
 			return fs.SkipDir

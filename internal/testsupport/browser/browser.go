@@ -23,7 +23,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/internal/testsupport/memdir"
 )
 
 // hangTimeout only turns a hang into a failure.
@@ -77,7 +77,7 @@ func Open(t *testing.T) *Page {
 	theirInput, commands := pipe()
 	messages, theirOutput := pipe()
 	var log bytes.Buffer
-	cmd := exec.Command("chromium", append(slices.Clip(flags), "--user-data-dir="+testenv.MemDir(t), "about:blank")...)
+	cmd := exec.Command("chromium", append(slices.Clip(flags), "--user-data-dir="+memdir.New(t), "about:blank")...)
 	cmd.ExtraFiles, cmd.Stderr = []*os.File{theirInput, theirOutput}, &log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = 10 * time.Second // a child that has left the process group may keep the log open

@@ -11,8 +11,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-
-	"github.com/streambus/streambus/tools/testenv"
+	"time"
 )
 
 // The tests of pages pass if Errors is empty, so each kind of error must reach it.
@@ -27,8 +26,14 @@ func TestBrowserReportsErrors(t *testing.T) {
 	if err := errors.Join(page.Resize(400, 300), page.Navigate(server.URL)); err != nil {
 		t.Fatal(err)
 	}
+	hung := time.Now().Add(2 * time.Minute)
 	for _, want := range []string{"Content Security Policy", "logged", "thrown"} {
-		testenv.Eventually(t, "the errors include "+want, func() bool { return strings.Contains(fmt.Sprint(page.Errors()), want) })
+		for !strings.Contains(fmt.Sprint(page.Errors()), want) {
+			if time.Now().After(hung) {
+				t.Fatalf("the errors do not include %q: %v", want, page.Errors())
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
 	}
 	if err := page.Focus("#missing"); err == nil {
 		t.Error("a missing element got the focus")
