@@ -18,31 +18,41 @@ const Module = "github.com/streambus/streambus"
 
 // Policy is a parsed policy.txt.
 type Policy struct {
-	allowed map[string][]string // directory, or "*" -> directories it may import; "test:DIR" in test files only
-	only    map[string][]string // third-party path -> directories that may import it; "test" means any test file
+	allowed map[string][]string // directory, or "*" -> directories it may import; "test:DIR" in tests only
+	only    map[string][]string // third-party path -> directories that may import it; "test" means any test
 	layers  map[string][]string // directory -> its folders, from the lowest
+	pure    map[string][]string // directory -> its pure packages
+	helpers map[string][]string // directory -> its folders of test helpers
 }
 
 // ParsePolicy parses the format described in policy.txt.
 func ParsePolicy(text string) (*Policy, error) {
-	p := &Policy{allowed: map[string][]string{}, only: map[string][]string{}, layers: map[string][]string{}}
+	type rules = map[string][]string
+	p := &Policy{allowed: rules{}, only: rules{}, layers: rules{}, pure: rules{}, helpers: rules{}}
+	byKeyword := map[string]rules{"only": p.only, "layers": p.layers, "pure": p.pure, "helpers": p.helpers}
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimSpace(line)
 		if line == "" {
 			continue
 		}
-		into, sep := p.allowed, "->"
-		if rest, ok := strings.CutPrefix(line, "only "); ok {
-			line, into, sep = rest, p.only, ":"
-		} else if rest, ok := strings.CutPrefix(line, "layers "); ok {
-			line, into, sep = rest, p.layers, ":"
+
+		into, rule, separator := p.allowed, line, "->"
+		if keyword, rest, _ := strings.Cut(line, " "); byKeyword[keyword] != nil {
+			into, rule, separator = byKeyword[keyword], rest, ":"
 		}
-		left, right, ok := strings.Cut(line, sep)
-		if left = strings.TrimSpace(left); !ok || left == "" || into[left] != nil {
-			return nil, fmt.Errorf("policy line %d: want DIR -> DIR..., layers DIR : A B... or only MODULE : DIR..., once each: %q", i+1, line)
+		left, right, ok := strings.Cut(rule, separator)
+		subjects := strings.Fields(left)
+		if !ok || len(subjects) == 0 {
+			return nil, fmt.Errorf("policy line %d: want DIR -> DIR... or KEYWORD DIR : NAME...: %q", i+1, line)
 		}
-		into[left] = append([]string{}, strings.Fields(right)...)
+
+		for _, subject := range subjects {
+			if into[subject] != nil {
+				return nil, fmt.Errorf("policy line %d: %s already has such a rule", i+1, subject)
+			}
+			into[subject] = append([]string{}, strings.Fields(right)...)
+		}
 	}
 	return p, nil
 }
@@ -85,7 +95,8 @@ func (p *Policy) checkFile(rel string, src []byte) (violations []string, err err
 	if err != nil {
 		return nil, err
 	}
-	dir, test := path.Dir(rel), strings.HasSuffix(rel, "_test.go") || strings.Contains(rel, "/testdata/")
+	dir := path.Dir(rel)
+	test := strings.HasSuffix(rel, "_test.go") || strings.Contains(rel, "/testdata/") || p.isHelper(dir)
 	for _, spec := range f.Imports {
 		imported, err := strconv.Unquote(spec.Path.Value)
 		if err != nil {
@@ -100,27 +111,54 @@ func (p *Policy) checkFile(rel string, src []byte) (violations []string, err err
 
 // forbids returns the reason why a file in dir may not import a path, or "" if it may.
 func (p *Policy) forbids(dir string, test bool, imported string) string {
-	if inside, ok := strings.CutPrefix(imported, Module+"/"); ok {
-		if why := p.importsUpward(dir, inside); why != "" && !test {
-			return why
-		}
-		ruleDir, rule := longest(p.allowed, dir)
-		if rule == nil {
-			return "tools/layers/policy.txt has no rule for " + dir
-		}
-		if under(inside, ruleDir) || slices.ContainsFunc(slices.Concat(rule, p.allowed["*"]), func(r string) bool {
-			r, testOnly := strings.CutPrefix(r, "test:")
-			return (test || !testOnly) && under(inside, r)
-		}) {
+	inside, ours := strings.CutPrefix(imported, Module+"/")
+	if !ours {
+		module, dirs := longest(p.only, imported)
+		if dirs == nil || slices.ContainsFunc(dirs, func(r string) bool { return (r == "test" && test) || under(dir, r) }) {
 			return ""
 		}
+		return fmt.Sprintf("%s may be imported only in %v", module, dirs)
+	}
+
+	ruleDir, rule := longest(p.allowed, dir)
+	common := allows(p.allowed["*"], inside, test)
+	switch {
+	case rule == nil:
+		return "tools/layers/policy.txt has no rule for " + dir
+	case !under(inside, ruleDir) && !common && !allows(rule, inside, test):
 		return fmt.Sprintf("%s may import %v only", ruleDir, rule)
-	}
-	module, dirs := longest(p.only, imported)
-	if dirs == nil || slices.ContainsFunc(dirs, func(r string) bool { return r == "test" && test || under(dir, r) }) {
+	case test:
 		return ""
+	case p.isHelper(inside):
+		return "only tests may import a test helper"
+	case p.isPure(dir) && !p.isPure(inside) && !common:
+		return "a pure package may import only pure packages"
 	}
-	return fmt.Sprintf("%s may be imported only in %v", module, dirs)
+	return p.importsUpward(dir, inside)
+}
+
+// allows reports whether the right side of a `->` rule includes a package.
+func allows(rule []string, imported string, test bool) bool {
+	return slices.ContainsFunc(rule, func(dir string) bool {
+		dir, testOnly := strings.CutPrefix(dir, "test:")
+		return (test || !testOnly) && under(imported, dir)
+	})
+}
+
+func (p *Policy) isHelper(pkg string) bool {
+	return slices.ContainsFunc(joined(p.helpers), func(dir string) bool { return under(pkg, dir) })
+}
+
+func (p *Policy) isPure(pkg string) bool { return slices.Contains(joined(p.pure), pkg) }
+
+// joined returns the paths that rules of the form `DIR : A B...` name.
+func joined(rules map[string][]string) (paths []string) {
+	for dir, names := range rules {
+		for _, name := range names {
+			paths = append(paths, path.Join(dir, name))
+		}
+	}
+	return paths
 }
 
 // importsUpward returns the reason why an import violates the order of the layers, or "".
