@@ -9,12 +9,12 @@ import "sync"
 // Set the exported fields before the first Add. A Batcher is safe for concurrent use, and the caller must close it.
 type Batcher[K comparable, T any] struct {
 	Send     func(to K, batch []T) // owns batch, and may call Add
-	MaxCalls int                   // of Send at a time, for one destination
-	MaxSize  int                   // a batch ends with the item that reaches it; 0 means no limit
-	Size     func(T) int           // nil counts items
+	MaxCalls int                   // the limit of concurrent Send calls for one destination
+	MaxSize  int                   // a batch ends with the item that reaches this size; 0 means no limit
+	Size     func(T) int           // the size of an item; if nil, each item counts as 1
 
 	mu     sync.Mutex
-	queues map[K]*queue[T] // those with a sender
+	queues map[K]*queue[T] // only destinations that have a sender
 	closed bool
 	wg     sync.WaitGroup
 }
@@ -31,6 +31,7 @@ func (b *Batcher[K, T]) Add(to K, item T) bool {
 	if b.closed {
 		return false
 	}
+
 	q := b.queues[to]
 	if q == nil {
 		if b.queues == nil {
@@ -39,7 +40,9 @@ func (b *Batcher[K, T]) Add(to K, item T) bool {
 		q = new(queue[T])
 		b.queues[to] = q
 	}
-	if q.waiting = append(q.waiting, item); q.senders < b.MaxCalls {
+
+	q.waiting = append(q.waiting, item)
+	if q.senders < b.MaxCalls {
 		q.senders++
 		b.wg.Go(func() {
 			for batch := b.take(to, q); len(batch) > 0; batch = b.take(to, q) {
@@ -62,15 +65,19 @@ func (b *Batcher[K, T]) take(to K, q *queue[T]) (batch []T) {
 			size += b.Size(q.waiting[n])
 		}
 	}
-	if batch, q.waiting = q.waiting[:n:n], q.waiting[n:]; n == 0 {
-		if q.senders--; q.senders == 0 {
+
+	batch, q.waiting = q.waiting[:n:n], q.waiting[n:]
+	if n == 0 {
+		q.senders--
+		if q.senders == 0 {
 			delete(b.queues, to)
 		}
 	}
 	return batch
 }
 
-// Close refuses further items, and returns when Send has had all earlier ones. The caller first makes Send fail quickly.
+// Close refuses further items, and returns when all earlier ones have been passed to Send and those calls have ended.
+// The caller should first make Send fail quickly.
 func (b *Batcher[K, T]) Close() {
 	b.mu.Lock()
 	b.closed = true

@@ -38,7 +38,7 @@ import (
 // Batch identifies a batch of an idempotent producer.
 type Batch struct {
 	Key         uint64 // identifies the topic, the partition and the producer ID
-	AnyTopicKey uint64 // is Key without the topic
+	AnyTopicKey uint64 // like Key, but without the topic
 	Epoch       batch.ProducerEpoch
 	First, Last batch.Sequence
 }
@@ -63,16 +63,17 @@ type Tracker struct {
 // stream is what one producer has sent to one partition in one epoch.
 type stream struct {
 	epoch batch.ProducerEpoch
-	next  batch.Sequence // after the highest one that has arrived
+	next  batch.Sequence // the sequence after the highest one that has arrived
 
 	// These describe the latest batch that was appended, or that the producer will retry.
-	refusal     wire.ErrorCode // for the batches behind it; CodeNone if it was appended
+	refusal     wire.ErrorCode // the error for the batches behind it; CodeNone if it was appended
 	first, last batch.Sequence
 	number      uint64
 
 	committed atomic.Uint64 // the highest number of a committed batch
 }
 
+// outstanding reports whether the latest batch still awaits its commit or a retry.
 func (s *stream) outstanding() bool { return s.committed.Load() < s.number }
 
 // holdsBack reports whether b is behind an outstanding batch. It checks a range, because a producer may send a new batch between
@@ -98,12 +99,15 @@ type Arrival struct {
 	predecessor predecessor
 }
 
-// Arrive must see every batch, in the order of the connection, and each needs a Record before the next arrives. The Tracker keeps
-// at most twice limit keys, and F1 holds while at most limit of them have uncommitted batches.
+// Arrive registers a batch, and finds out what the connection knows about its predecessor. The caller must pass every
+// batch in the order of the connection, and call Record for each before the next arrives. The Tracker keeps at most
+// twice limit keys, and F1 holds while at most limit of them have uncommitted batches.
 func (t *Tracker) Arrive(b Batch, limit int) Arrival {
-	if t.last != nil && t.last.refusal == wire.CodeUnknownTopicID { // for addStream
+	// If the previous batch was refused for its topic ID, store its stream where addStream finds it under a new ID.
+	if t.last != nil && t.last.refusal == wire.CodeUnknownTopicID {
 		t.put(t.lastAnyTopicKey, t.last, limit)
 	}
+
 	t.arrivals++
 	s, before := t.streams[b.Key], unseen
 	switch {
@@ -117,6 +121,8 @@ func (t *Tracker) Arrive(b Batch, limit int) Arrival {
 	case b.First == s.next:
 		before = resolved
 	}
+
+	// A retry does not move the end of the stream back while later batches are outstanding.
 	if next := b.Last.Add(1); follows(next, s.next) || !s.outstanding() {
 		s.next = next
 	}
@@ -129,13 +135,17 @@ func (t *Tracker) Arrive(b Batch, limit int) Arrival {
 func (t *Tracker) addStream(b Batch, limit int) *stream {
 	s := &stream{epoch: b.Epoch, next: b.First}
 	if old := t.streams[b.AnyTopicKey]; old != nil && old.refusal == wire.CodeUnknownTopicID && old.holdsBack(b) {
-		s.next, s.refusal, s.first, s.number = old.next, old.refusal, old.first, old.number
+		s.next = old.next
+		s.refusal = old.refusal
+		s.first = old.first
+		s.number = old.number
 	}
 	t.put(b.Key, s, limit)
 	return s
 }
 
-// put stores a stream, and makes room for it.
+// put stores a stream. If the map is full, it first evicts the streams without an outstanding batch, and all of them if
+// more than limit remain.
 func (t *Tracker) put(key uint64, s *stream, limit int) {
 	if t.streams == nil {
 		t.streams = map[uint64]*stream{}
@@ -161,22 +171,29 @@ func (a *Arrival) Record(result Result) wire.ErrorCode {
 	if s == nil {
 		return code
 	}
-	if a.predecessor == outstanding && code == wire.CodeOutOfOrderSequenceNumber { // F3
+
+	// A batch behind a refused or truncated one gets that one's retriable error, instead of the error for a gap (F3).
+	if a.predecessor == outstanding && code == wire.CodeOutOfOrderSequenceNumber {
 		// If the predecessor was appended and the log lacks it, a leader change has truncated it.
-		if result.UnknownSequence || s.refusal == wire.CodeNone && a.first == s.last.Add(1) {
+		if result.UnknownSequence || (s.refusal == wire.CodeNone && a.first == s.last.Add(1)) {
 			code = wire.CodeNotLeaderOrFollower
 		}
 		code = cmp.Or(s.refusal, code)
 	}
+
+	// Remember the batch if it was appended or will be retried, because the next ones must not overtake it (F1).
 	switch {
 	case code == wire.CodeCorruptMessage,
 		code == wire.CodeMessageTooLarge && a.first != a.last, // the producer may split the batch (KIP-126)
 		code == wire.CodeOutOfOrderSequenceNumber && result.UnknownSequence:
 		// The producer may retry, but these errors are about one batch, so the next ones get the error for a gap.
-		s.refusal, s.first, s.last, s.number = wire.CodeOutOfOrderSequenceNumber, a.first, a.last, a.number
+		s.refusal = wire.CodeOutOfOrderSequenceNumber
+		s.first, s.last, s.number = a.first, a.last, a.number
 	case code == wire.CodeNone, code.Retriable(), code == wire.CodeConcurrentTransactions:
-		s.refusal, s.first, s.last, s.number = code, a.first, a.last, a.number
-	case a.predecessor != outstanding: // the batch has failed for good, and nothing is ahead of it
+		s.refusal = code
+		s.first, s.last, s.number = a.first, a.last, a.number
+	case a.predecessor != outstanding:
+		// The batch has failed for good and nothing is ahead of it, so the next one is not held back (F2).
 		s.number = 0
 	}
 	return code

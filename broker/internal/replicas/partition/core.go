@@ -65,8 +65,8 @@ const (
 	Demoted                  // its broker is demoted
 )
 
-// checkLag starts the follower's lag clock when the leader first sees it behind the log end. The time of its last fetch
-// cannot do that: fetches omit idle partitions, and appends carry no time.
+// checkLag starts the follower's lag clock when the leader first sees it behind the log end. Lag cannot be measured
+// from its last fetch, because fetches omit idle partitions, nor from the append, because that event carries no time.
 func (f *followerState) checkLag(end batch.Offset, now time.Time) {
 	if f.atEnd || f.end >= end {
 		f.caughtUp = now
@@ -173,60 +173,88 @@ type Effects struct {
 
 // Step applies one event. It panics if the flushed end moves backwards, which is a bug in the shell or the engine.
 func (c *Core) Step(e Event) Effects {
-	fx, localAck := Effects{Committed: batch.NoOffset, LocalAck: batch.NoOffset, Flushed: batch.NoOffset}, c.localAckEnd()
+	fx := Effects{Committed: batch.NoOffset, LocalAck: batch.NoOffset, Flushed: batch.NoOffset}
+	localAck := c.localAckEnd()
+
 	switch e := e.(type) {
 	case RoleChanged:
 		if c.hasRole && !e.newer(&c.role) {
 			return fx
 		}
 		fx.Resign = c.setRole(e)
+
 	case Deposed:
-		if c.minLeaderEpoch = max(c.minLeaderEpoch, e.Epoch+1); c.role.Leads() && c.role.Epoch < c.minLeaderEpoch {
+		// The metadata may still name this broker as leader, so setRole must know not to lead in that epoch again.
+		c.minLeaderEpoch = max(c.minLeaderEpoch, e.Epoch+1)
+		if c.role.Leads() && c.role.Epoch < c.minLeaderEpoch {
 			c.role.depose()
-			c.followers, c.leaderHigh, fx.Resign = nil, 0, true
+			c.followers = nil
+			c.leaderHigh = 0
+			fx.Resign = true
 		}
+
 	case TransferStarted:
-		c.transferUntil, c.transferEnd = max(c.transferUntil, e.Until), c.flushed
-		c.proposed, c.proposedAt = c.role.ISR, c.now // block ISR proposals: a new partition epoch would cancel the transfer
+		c.transferUntil = max(c.transferUntil, e.Until)
+		c.transferEnd = c.flushed
+		// A new partition epoch would cancel the transfer. Marking a proposal as in flight blocks the real ones.
+		c.proposed, c.proposedAt = c.role.ISR, c.now
+
 	case TransferAborted:
 		c.proposed = nil
 		fx.ProposeISR = c.maybeConfirmISR()
+
 	case Appended:
-		c.end = max(c.end, e.End) // concurrent appends report in any order
+		// Concurrent appends report in any order. An append commits nothing, so the step ends here.
+		c.end = max(c.end, e.End)
 		return fx
+
 	case Flushed:
 		if e.End < c.flushed {
 			panic(fmt.Sprintf("partition: flushed end moved backwards from %d to %d", c.flushed, e.End))
 		}
 		if c.failed {
-			return fx // P3: a flush that was in progress when the disk failed proves nothing
+			// A flush that was in progress when the disk failed proves nothing (P3).
+			return fx
 		}
-		c.flushed, c.end = e.End, max(c.end, e.End)
+		c.flushed = e.End
+		c.end = max(c.end, e.End)
 		fx.Flushed = e.End
+
 	case Fetched:
 		if e.Epoch != c.role.Epoch {
-			return fx // the follower may have truncated or restarted its log since
+			// The position is from another leader epoch, and the follower may have truncated or emptied its log since.
+			return fx
 		}
 		c.recordFetch(e)
-		if fx.ProposeISR = c.maybeExpandISR(e.Broker, e.Eligible); e.Full && fx.ProposeISR == nil {
+		fx.ProposeISR = c.maybeExpandISR(e.Broker, e.Eligible)
+		// Producers wait for a follower with a full disk, so the leader does not leave its removal to the next Tick.
+		if e.Full && fx.ProposeISR == nil {
 			fx.ProposeISR = c.maybeShrinkISR(e.Now)
 		}
+
 	case LeaderCommitted:
-		c.leaderHigh, c.leaderReplicated = max(c.leaderHigh, e.High), e.Replicated
+		c.leaderHigh = max(c.leaderHigh, e.High)
+		c.leaderReplicated = e.Replicated
+
 	case Truncated:
-		c.end, c.flushed, c.high = e.End, e.End, min(c.high, e.End)
+		c.end, c.flushed = e.End, e.End
+		c.high = min(c.high, e.End)
 		return fx
+
 	case Restarted:
-		c.end, c.flushed, c.high, c.leaderHigh = e.At, e.At, e.At, max(c.leaderHigh, e.At)
+		c.end, c.flushed, c.high = e.At, e.At, e.At
+		c.leaderHigh = max(c.leaderHigh, e.At)
 		c.start = min(c.start, e.At)
 		return fx
+
 	case Tick:
 		c.now = e.Now
 		for b, f := range c.followers {
 			f.ineligible = f.end != batch.NoOffset && !e.Eligible(b, f.brokerEpoch)
 		}
-		// A caught-up follower no longer fetches, but may have become eligible since.
-		if fx.ProposeISR = c.maybeShrinkISR(e.Now); fx.ProposeISR == nil && len(c.role.ISR) < len(c.role.Replicas) {
+		fx.ProposeISR = c.maybeShrinkISR(e.Now)
+		// A follower that has caught up no longer names the partition in its fetches, but may have become eligible since.
+		if fx.ProposeISR == nil && len(c.role.ISR) < len(c.role.Replicas) {
 			for _, b := range c.role.Replicas {
 				if f := c.followers[b]; f != nil && f.end >= c.end && fx.ProposeISR == nil {
 					fx.ProposeISR = c.maybeExpandISR(b, e.Eligible)
@@ -236,24 +264,34 @@ func (c *Core) Step(e Event) Effects {
 		if fx.ProposeISR == nil {
 			fx.ProposeISR = c.maybeConfirmISR()
 		}
+
 	case ProposalFailed:
+		// The controller may still apply a failed change, so the leader confirms the current ISR at once. A
+		// confirmation that fails is repeated only at the next Tick.
 		changed := c.proposed != nil && !slices.Equal(c.proposed, c.role.ISR)
-		if c.proposed = nil; changed {
+		c.proposed = nil
+		if changed {
 			fx.ProposeISR = c.maybeConfirmISR()
 		}
+
 	case Demotions:
 		c.demotions = e
+
 	case Failed:
 		fx.Fail = !c.failed
 		c.failed = true
+
 	default:
 		panic("partition: unknown event " + reflect.TypeOf(e).String()) // %T would move every event to the heap
 	}
+
+	// Any event that gets here may have advanced the high watermark.
 	if high := c.committable(); high > c.high {
 		c.high = high
 		fx.Committed = high
 	}
-	// after a resignation, records from before another leader's epoch must not be acknowledged
+
+	// A step that resigns acknowledges nothing: another broker may have led since the waiters' records were appended.
 	if now := c.localAckEnd(); now > localAck && !fx.Resign {
 		fx.LocalAck = now
 	}
@@ -269,28 +307,40 @@ func (c *Core) setRole(e RoleChanged) (resigned bool) {
 	if !c.hasRole {
 		c.high = min(e.High, e.Flushed)
 	}
+
 	same := c.hasRole && e.Epoch == c.role.Epoch
 	if !same || e.PartitionEpoch != c.role.PartitionEpoch {
-		c.maybeInISR = nil // earlier proposals are either in this role or will never be applied
+		// A new partition epoch decides every earlier proposal: it is either in this role or will never be applied.
+		c.maybeInISR = nil
 		for _, f := range c.followers {
 			f.removal = NotRemoved
 		}
 	}
-	c.role, c.hasRole, c.proposed, c.now = e.Role, true, nil, e.Now
+	c.role = e.Role
+	c.hasRole = true
+	c.proposed = nil
+	c.now = e.Now
 	c.membership = c.membership.after(&c.role)
-	c.leaderReplicated = 0 // the role may have another replica
-	// Keep the offsets: the leader does not resend its high watermark, and the log may have been truncated since the
-	// shell read e.End.
+	// The new role may add a replica, which the leader's last value does not cover.
+	c.leaderReplicated = 0
+
+	// Within a leader epoch the offsets stay as they are. The leader does not resend its high watermark, and the log
+	// may have been truncated since the shell read e.End.
 	if same {
-		// a replica that is reassigned here again starts with fresh state
+		// Forget the removed replicas, so that one that is assigned again starts with fresh state.
 		maps.DeleteFunc(c.followers, func(b int32, _ *followerState) bool { return !slices.Contains(e.Replicas, b) })
 		return false
 	}
-	c.end, c.flushed = max(c.end, e.End), max(c.flushed, e.Flushed)
-	c.followers, c.leaderHigh = nil, 0
+
+	// A new leader epoch begins. What this broker knew about the other replicas no longer holds.
+	c.end = max(c.end, e.End)
+	c.flushed = max(c.flushed, e.Flushed)
+	c.followers = nil
+	c.leaderHigh = 0
 	if !e.Leads() {
 		return led
 	}
+
 	c.start = c.end
 	if len(e.Replicas) > 1 {
 		c.followers = make(map[int32]*followerState, len(e.Replicas)-1)
@@ -298,7 +348,9 @@ func (c *Core) setRole(e RoleChanged) (resigned bool) {
 			c.follower(b, e.Now)
 		}
 	}
-	return led // waiters of an older epoch must fail, because another broker may have led in between
+	// Even if this broker leads again, the waiters of its older epoch must fail: another broker may have led in
+	// between.
+	return led
 }
 
 // follower returns a follower's state, or nil if the broker is not a follower. New state counts as caught up at now.
@@ -314,7 +366,8 @@ func (c *Core) follower(broker int32, now time.Time) *followerState {
 	return f
 }
 
-// committable returns the highest offset that the high watermark may advance to.
+// committable returns the highest offset that the high watermark may advance to, or 0 if it must stay where it is. On a
+// leader that is the lowest flushed end among the replicas that are in the ISR or about to join it (P1).
 func (c *Core) committable() batch.Offset {
 	switch {
 	case !c.hasRole || c.failed:
@@ -324,10 +377,14 @@ func (c *Core) committable() batch.Offset {
 	case !c.role.HasMinISR() && !c.role.fullISR():
 		return 0
 	}
+
 	end := c.flushed
-	if !c.role.HasMinISR() { // a restored partition that still lacks replicas serves what it has inherited
+	if !c.role.HasMinISR() {
+		// All replicas are in sync, but they are too few, as in a restored cluster that still lacks brokers. The leader
+		// serves what it has inherited, and commits nothing new.
 		end = min(end, c.start)
 	}
+
 	for _, b := range c.role.Replicas {
 		if b == c.role.Self {
 			continue
@@ -335,13 +392,15 @@ func (c *Core) committable() batch.Offset {
 		f := c.followers[b]
 		switch {
 		case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):
+			// The leader ignores a follower outside the ISR, unless that follower is about to join. It would never
+			// reach a high watermark that did not wait for it.
 			if f == nil || f.ineligible || f.full || !c.joining(b, f) || c.now.Sub(f.fetchedAt) > fetchSilenceLimit ||
 				c.now.Sub(f.caughtUp) > c.Lag {
 				continue
 			}
-			// it is about to join the ISR, and would never catch up with a high watermark that did not wait
 			end = min(end, f.end)
 		case f == nil || f.end == batch.NoOffset:
+			// A member of the ISR has not fetched in this epoch, so the leader does not know what it has.
 			return 0
 		default:
 			end = min(end, f.end)
@@ -355,26 +414,38 @@ func (c *Core) recordFetch(e Fetched) {
 	c.now = e.Now
 	f := c.follower(e.Broker, e.Now)
 	if f == nil || !c.role.Leads() || e.BrokerEpoch < f.brokerEpoch {
-		return // a delayed fetch from before the follower's restart
+		// This broker does not lead that follower, or the fetch is from before the follower's restart.
+		return
 	}
 	if e.BrokerEpoch == f.brokerEpoch {
 		// Fetches on two connections may be reordered, but a follower never truncates within a leader epoch what it has
 		// acknowledged.
 		e.End = max(e.End, f.end)
 	}
-	// it has reached the log end as of its previous fetch
+
+	// Under steady load a follower is never at the log end. If it has reached the log end as of its previous fetch, it
+	// counts as caught up at the time of that fetch.
 	if e.End >= f.leaderEnd && f.end != batch.NoOffset && f.fetchedAt.After(f.caughtUp) {
 		f.caughtUp = f.fetchedAt
 	}
-	f.brokerEpoch, f.end, f.start, f.fetchedAt, f.leaderEnd = e.BrokerEpoch, e.End, e.Start, e.Now, c.end
-	f.ineligible, f.hasDeleted, f.full = !e.Eligible(e.Broker, e.BrokerEpoch), e.HasDeleted, e.Full
+
+	f.brokerEpoch = e.BrokerEpoch
+	f.end = e.End
+	f.start = e.Start
+	f.fetchedAt = e.Now
+	f.leaderEnd = c.end
+	f.ineligible = !e.Eligible(e.Broker, e.BrokerEpoch)
+	f.hasDeleted = e.HasDeleted
+	f.full = e.Full
+
 	f.checkLag(c.end, e.Now)
 	if c.demoted(e.Broker) {
 		f.measureLag(milestone{c.end, e.Now})
 	}
 }
 
-// maybeExpandISR proposes to add a follower that has caught up.
+// maybeExpandISR proposes to add a follower that has caught up. The follower must have reached the high watermark, and
+// also the start of this epoch, because the records below that may have been acknowledged (KAFKA-7128).
 func (c *Core) maybeExpandISR(broker int32, eligible EligibleFunc) []int32 {
 	f := c.followers[broker]
 	if f == nil || !c.role.Leads() || c.failed || c.proposed != nil || c.role.inSync(broker) ||
@@ -385,11 +456,15 @@ func (c *Core) maybeExpandISR(broker int32, eligible EligibleFunc) []int32 {
 		return nil
 	}
 	if len(c.role.ISR) < c.role.effectiveMinISR() && f.end < c.end && c.now.Sub(f.caughtUp) > c.Lag/2 {
-		return nil // below min ISR the high watermark does not advance, so reaching it proves nothing (KAFKA-19996)
+		// Below min ISR the high watermark does not advance, so reaching it does not show that the follower keeps up
+		// (KAFKA-19996).
+		return nil
 	}
 	return c.propose(append(slices.Clone(c.role.ISR), broker), c.now)
 }
 
+// propose records that an ISR is proposed, and returns it. The controller may elect a new member before the leader
+// hears the outcome, so the high watermark waits for the new members from now on.
 func (c *Core) propose(isr []int32, now time.Time) []int32 {
 	c.proposed, c.proposedAt = isr, now
 	for _, b := range isr {
@@ -404,9 +479,10 @@ func (c *Core) propose(isr []int32, now time.Time) []int32 {
 // unknown. The next partition epoch invalidates all earlier requests. Until it arrives, the high watermark waits for
 // the replicas in maybeInISR.
 func (c *Core) maybeConfirmISR() []int32 {
-	// only if the next partition epoch settles it; a permanent transfer is never confirmed
+	// A confirmation advances the partition epoch by one, so it helps only if that ends the transfer. A permanent
+	// transfer has a higher transferUntil, and is never confirmed.
 	transferPending := c.role.PartitionEpoch+1 == c.transferUntil
-	if c.proposed != nil || len(c.maybeInISR) == 0 && !transferPending || !c.role.Leads() || c.failed {
+	if c.proposed != nil || (len(c.maybeInISR) == 0 && !transferPending) || !c.role.Leads() || c.failed {
 		return nil
 	}
 	return c.propose(slices.Clone(c.role.ISR), c.now)
@@ -421,12 +497,16 @@ func (c *Core) maybeShrinkISR(now time.Time) []int32 {
 	for _, f := range c.followers {
 		f.checkLag(c.end, now)
 	}
+
+	// Only one proposal is in flight at a time.
 	if c.proposed != nil {
 		if now.Sub(c.proposedAt) < proposalTimeout {
 			return nil
 		}
 		c.proposed = nil
 	}
+
+	// A lagging follower leaves even if the ISR then falls below min ISR.
 	lagging := func(b int32) bool {
 		f := c.followers[b]
 		if f == nil || f.end >= c.end || now.Sub(f.caughtUp) <= c.Lag {
@@ -436,6 +516,8 @@ func (c *Core) maybeShrinkISR(now time.Time) []int32 {
 		return true
 	}
 	keep := slices.DeleteFunc(slices.Clone(c.role.ISR), lagging)
+
+	// A follower with a full disk leaves only while the ISR has members to spare.
 	spare := len(keep) - c.role.effectiveMinISR()
 	keep = slices.DeleteFunc(keep, func(b int32) bool {
 		f := c.followers[b]
@@ -446,7 +528,9 @@ func (c *Core) maybeShrinkISR(now time.Time) []int32 {
 		f.removal = Exhausted
 		return true
 	})
-	if keep = c.withoutDemoted(keep); len(keep) == len(c.role.ISR) {
+
+	keep = c.withoutDemoted(keep)
+	if len(keep) == len(c.role.ISR) {
 		return nil
 	}
 	return c.propose(keep, now)
@@ -461,11 +545,12 @@ func (c *Core) LowWatermark(start batch.Offset, eligible EligibleFunc) batch.Off
 	}
 	low := start
 	for b, f := range c.followers {
-		leads := c.role.inSync(b) || slices.Contains(c.maybeInISR, b)
+		electable := c.role.inSync(b) || slices.Contains(c.maybeInISR, b)
 		switch {
-		case leads && f.end == batch.NoOffset: // it has not reported its log start offset to this leader
+		case electable && f.end == batch.NoOffset:
+			// The follower has not reported its log start offset to this leader.
 			return batch.NoOffset
-		case leads || f.end != batch.NoOffset && eligible(b, f.brokerEpoch):
+		case electable || (f.end != batch.NoOffset && eligible(b, f.brokerEpoch)):
 			low = min(low, f.start)
 		}
 	}
@@ -486,7 +571,8 @@ func (c *Core) AckStatus(epoch batch.Epoch, end batch.Offset, all bool) (ready, 
 	}
 }
 
-// localAckEnd returns the offset up to which acks=1 appends may be acknowledged.
+// localAckEnd returns the offset up to which acks=1 appends may be acknowledged. That is normally the flushed end.
+// During a leadership transfer it is the high watermark, so that the next leader has every acknowledged record (P5).
 func (c *Core) localAckEnd() batch.Offset {
 	if c.noTransferPending() {
 		return c.flushed
@@ -497,8 +583,9 @@ func (c *Core) localAckEnd() batch.Offset {
 // noTransferPending reports that no planned leadership transfer can still take effect.
 func (c *Core) noTransferPending() bool { return c.role.PartitionEpoch >= c.transferUntil }
 
-// CanAbandonAppends reports whether a transfer may go ahead before the appends in progress are committed: the leader is
-// demoted, and the ISR has every record that it has acknowledged (P5). Its disk may never drain the log in time.
+// CanAbandonAppends reports whether a transfer may go ahead before the appends in progress are committed. It may if the
+// leader is demoted, and the ISR has every record that the leader has acknowledged (P5). The slow disk of a demoted
+// leader might never finish those appends in time.
 func (c *Core) CanAbandonAppends() bool {
 	return c.role.Leads() && slices.Contains(c.demotions.Brokers, c.role.Self) && c.high >= c.transferEnd
 }
@@ -513,11 +600,11 @@ func (c *Core) HighWatermark() batch.Offset { return c.high }
 // only from its followers' fetches.
 func (c *Core) Settled() bool { return c.hasRole && c.role.Leads() && c.high >= c.start }
 
-// Readable reports that the leader has flushed every record that was ever acknowledged, and that waiting will not tell
-// it which those are: either it is Settled, or the partition is below min ISR, where the high watermark does not
-// advance.
+// Readable reports whether a coordinator may replay the log. It may once the leader is Settled. Below min ISR the high
+// watermark does not advance, so waiting would not tell which records were acknowledged. It is then enough that the
+// leader has flushed all that it inherited.
 func (c *Core) Readable() bool {
-	return c.Settled() || c.hasRole && c.role.Leads() && !c.role.HasMinISR() && c.flushed >= c.start
+	return c.Settled() || (c.hasRole && c.role.Leads() && !c.role.HasMinISR() && c.flushed >= c.start)
 }
 
 // ReplayEnd is how far a coordinator reads its log: at least all that this leader inherited.

@@ -16,14 +16,16 @@ import (
 type Demotions struct {
 	Brokers []int32
 	Awaited bool             // a reassignment needs them in the ISR to complete
-	Racks   map[int32]string // of all brokers; immutable
+	Racks   map[int32]string // each broker's rack; immutable
 }
 
 func (Demotions) event() {}
 
 const (
-	minCopies = 2 // the smallest ISR that a demotion leaves, whatever the min ISR
-	minRacks  = 2 // likewise, of its racks: committed records then survive the loss of any one
+	// minCopies is the smallest ISR that a demotion leaves, whatever the min ISR.
+	minCopies = 2
+	// minRacks is the fewest racks that it leaves in the ISR, so that committed records survive the loss of any one.
+	minRacks = 2
 )
 
 // demoted reports whether a follower is demoted.
@@ -31,17 +33,20 @@ func (c *Core) demoted(broker int32) bool {
 	return broker != c.role.Self && slices.Contains(c.demotions.Brokers, broker)
 }
 
-// spares reports whether a follower is demoted, and an ISR has enough other members that can store records, in enough
-// racks (P8). A member without a rack may be in any other member's..
+// spares reports whether an ISR can do without a follower: the follower is demoted, and enough other members can store
+// records, in enough racks (P8). A member without a rack adds no rack, because it may be in any other member's.
 func (c *Core) spares(broker int32, isr []int32) bool {
 	if !c.demoted(broker) || c.demotions.Awaited {
 		return false
 	}
-	others, sameRack, racks := 0, false, make([]string, 0, 8)
+	others := 0
+	sameRack := false
+	racks := make([]string, 0, 8)
 	for _, b := range isr {
 		if f := c.followers[b]; b != broker && (f == nil || !f.full) {
 			rack := c.demotions.Racks[b]
-			others, sameRack = others+1, sameRack || rack == c.demotions.Racks[broker]
+			others++
+			sameRack = sameRack || rack == c.demotions.Racks[broker]
 			if rack != "" && !slices.Contains(racks, rack) {
 				racks = append(racks, rack)
 			}
@@ -61,9 +66,10 @@ func (c *Core) withoutDemoted(isr []int32) []int32 {
 	return isr
 }
 
-// joining reports whether the high watermark should wait for a follower outside the ISR, if that is fetching and has been
-// caught up recently. A demoted follower trails the high watermark for as long as records arrive, so when the ISR needs
-// it, the high watermark waits until it is there.
+// joining reports whether a follower outside the ISR is close enough to join, so that the high watermark should wait
+// for it. The caller checks that it is still fetching. Normally it must have reached the high watermark. A demoted
+// follower trails the high watermark for as long as records arrive, so it counts as joining as soon as the ISR needs it
+// and it has reached the start of this epoch.
 func (c *Core) joining(broker int32, f *followerState) bool {
 	if c.demoted(broker) {
 		return f.end >= c.start && !c.spares(broker, c.role.ISR)

@@ -4,10 +4,29 @@
 // The engine stores the log, checks producer sequences and assigns offsets, and package api speaks the protocol. This
 // package knows neither topic names nor sockets.
 //
+// # The path of an append
+//
+//  1. On the leader, Partition.append passes the batch to the engine, which assigns its offsets. It queues the
+//     producer's Waiter, and returns without waiting for the disk.
+//  2. The engine calls observer.Sendable as soon as followers may read the batch. That wakes their waiting fetches
+//     (replication.Session), which call Leader.ReadForFollower.
+//  3. Meanwhile the engine flushes the batch, and calls observer.Flushed. That completes an acks=1 waiter.
+//  4. Each follower appends the batch (Follower.Receive). Once it has flushed the batch, it fetches from the offset
+//     after it. That fetch is its acknowledgement, and the leader passes it to Leader.RecordFetch.
+//  5. After each flush and each fetch, Core.committable takes the lowest flushed end in the ISR as the high watermark.
+//     Partition.step then completes the acks=all waiters that it has reached, and wakes the consumers.
+//
+// A new leader does not know which of the records that it inherited were acknowledged. It is "settled" once its high
+// watermark has reached the end of those records.
+//
+// # Files
+//
 //	core.go          Core: a pure state machine, Step(event) -> effects, without clock, lock or goroutine
 //	demotion.go      which demoted followers the ISR can spare; pure
 //	replicated.go    how far every replica has the log, and so which tombstones compaction may remove
 //	role.go          Role: the partition's state in the metadata, from this broker's point of view
+//	membership.go    since which leader epoch this replica has been in the ISR; pure
+//	gap.go           the placeholder batch for a compacted log that ends without a record; pure
 //	position.go      divergence checks between a follower's log and the leader's
 //	receive.go       which of a leader's batches a follower appends; pure
 //	committed.go     which committed records a follower must not truncate, and whether a leader has them; pure
@@ -24,15 +43,19 @@
 //	leadership.go    Leadership: a coordinator's log, fenced to one leader epoch
 //	tiered.go        the log start offset of a tiered partition, and its check at an election
 //	refill.go        Refill: replacing a new leader's compacted log with its copy in tiered storage
+//	trim.go          advancing the log start offset
 //	traffic.go       client traffic counters
+//	key.go           the partition of a group ID or transactional ID
 //
 // # Invariants
 //
-//	P1  The high watermark never decreases, and never passes what the in-sync replicas have flushed. With one replica
-//	    it is the leader's flushed end. After a restart it resumes from the engine's checkpoint, a lower bound.
-//	P2  A waiter for offset o succeeds only when the high watermark has reached o, and fails only when the partition
-//	    has failed, is closed or is in another epoch. Each waiter completes once, in offset order.
-//	P3  No waiter succeeds after Failed.
+//	P1  The high watermark never passes what the in-sync replicas have flushed. With one replica it is the leader's
+//	    flushed end. It decreases only when the log is truncated or emptied. After a restart of the broker it resumes
+//	    from the engine's checkpoint, a lower bound.
+//	P2  A waiter for offset o succeeds only when the high watermark has reached o, or with acks=1 the leader's flushed
+//	    end. It fails only when the partition has failed or is closed, or this broker no longer leads in its epoch.
+//	    Each waiter completes once. Concurrent steps may complete their waiters in any order.
+//	P3  Failed fails every queued waiter. Neither the flushed end nor the high watermark advances after it.
 //	P4  Consumers see only records below the high watermark, on the leader and on followers.
 //	P5  Once a leadership transfer starts, the leader acknowledges nothing above the high watermark, not even with
 //	    acks=1, until a later partition epoch confirms that it still leads. So the new leader has every acknowledged
@@ -49,10 +72,10 @@
 // # Locks
 //
 // Partition.mu guards the core and the waiters. Its holder does no I/O, no blocking channel operation, and no call into
-// the engine except Replica.SetHighWatermark and SetReplicatedEnd, which only store a number. Waiters are notified after
-// it is released, on the goroutine that delivered the event. That is often an engine goroutine, so a Waiter must not block
-// either.
+// the engine except SetHighWatermark and SetReplicatedEnd, which only store a number. FlushWaiter.Flushed runs under
+// it. Waiter.Done runs after it is released, on the goroutine that delivered the event. That is often an engine
+// goroutine, so a Waiter must not block either.
 //
-// verifications.mu is held across appends of transactional records and markers, and is taken before all other locks of
-// an append.
+// verifications.mu is held across appends of transactional records and markers. It is taken after Partition.mirroring,
+// and before all other locks of an append.
 package partition

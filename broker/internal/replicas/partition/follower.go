@@ -15,8 +15,8 @@ func (f Follower) InitialSync() (syncing, sameLeader bool) {
 	return replicalog.Of(f.log).InitialSync(f.Epoch())
 }
 
-// Blank reports whether this replica is empty and must call BeginInitialSync before it appends; otherwise Receive calls
-// it. A replica in the ISR is never blank, because it lacks nothing.
+// Blank reports whether this replica is empty and needs BeginInitialSync before it appends. Receive calls that if the
+// caller has not. A replica in the ISR is never blank, because it lacks nothing.
 func (f Follower) Blank() bool {
 	r := f.Role()
 	return !r.inSync(r.Self) && replicalog.Of(f.log).NeedsInitialSync(r.Epoch)
@@ -60,8 +60,9 @@ func (p *Partition) LeaderUnreadable() bool {
 	return epoch != nil && *epoch == p.Role().Epoch
 }
 
-// consumerReports is how many fetches to the leader report a consumer after its last read. A count needs no clock, and does not
-// expire while the partition is idle. It is large enough for a consumer that pauses between its reads of a busy partition.
+// consumerReports is how many fetches tell the leader about a consumer after that consumer's last read. A count needs
+// no clock, and does not expire while the partition is idle. It is large enough for a consumer that pauses between its
+// reads of a busy partition.
 const consumerReports = 1000
 
 // NoteConsumer records that a consumer has read from this replica.
@@ -72,8 +73,9 @@ func (f Follower) ReportConsumers() bool {
 	return f.consumerCredit.Load() > 0 && f.consumerCredit.Add(-1) >= 0
 }
 
-// Receive is the function Receive for this replica. The engine borrows the batches' memory, with one reference to buf
-// for each batch. If buf is nil, the caller must never modify batches.
+// Receive verifies and appends the leader's batches, as the function Receive describes. It does not wait for their
+// flush. The engine borrows the batches' memory, with one reference to buf for each batch. If buf is nil, the caller
+// must never modify batches.
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 	defer f.reportEnd()
 	r := f.Role()
@@ -112,7 +114,8 @@ func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.
 // UpdateLogStart advances the log start offset to the leader's, provided that this replica has flushed that far.
 func (f Follower) UpdateLogStart(epoch batch.Epoch, at batch.Offset) {
 	if at > f.log.StartOffset() && at <= f.log.FlushedEnd() && f.Role().CheckFollows(epoch) == nil {
-		_ = replicalog.Of(f.log).Trim(at) // the next fetch response retries
+		// After an error, the next fetch response tries again.
+		_ = replicalog.Of(f.log).Trim(at)
 	}
 }
 
@@ -150,6 +153,7 @@ func (f Follower) AwaitFlush(r *Reader, end batch.Offset) bool {
 	if f.err != nil || f.core.flushed >= end {
 		return false
 	}
+	// A reader is woken once the flushed end is above its offset.
 	f.waiters.followers[r] = end - 1
 	return true
 }

@@ -24,7 +24,8 @@ func (l Leader) Tick(now time.Time, eligible EligibleFunc) {
 // ProposalFailed reports that the controller rejected the ISR proposal or did not respond.
 func (l Leader) ProposalFailed() { l.step(ProposalFailed{}, nil) }
 
-// RecordFetch records a follower's position, which may advance the high watermark. Errors: those of Role.ValidateFetch.
+// RecordFetch takes a follower's position as its acknowledgement, which may advance the high watermark. If the
+// follower's log diverges, it returns where, and records nothing. Errors: those of Role.ValidateFetch.
 func (l Leader) RecordFetch(f Position, eligible EligibleFunc) (*Diverged, error) {
 	r, log := l.Role(), sendableLog{l.log}
 	diverged, err := r.ValidateFetch(log, f)
@@ -49,13 +50,19 @@ func (l Leader) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes i
 	if !r.Leads() || r.Epoch != epoch {
 		return engine.Span{}, ErrNotLeader
 	}
+
 	span, err := replicalog.Of(l.log).Read(from, maxBytes)
 	if span.Size() > 0 {
 		return span, err
 	}
-	if err = cmp.Or(l.Err(), err); err != nil {
+
+	// There is no batch to send. A partition that has failed or is closed will never have one.
+	err = cmp.Or(l.Err(), err)
+	if err != nil {
 		return span, err
 	}
+
+	// The log may end in a compacted range, which the follower can cross only with a placeholder.
 	erased, _ := l.Erased()
 	if b := r.FinalGap(l.log, erased, from, span.Next()); b != nil {
 		return engine.MemorySpan(span.Next(), b), nil
@@ -82,7 +89,8 @@ func (l Leader) announceLogStart() {
 	var feed []*Reader
 	l.mu.Lock()
 	if start != l.announcedStart {
-		l.announcedStart, feed = start, l.waiters.followers.take(maxOffset)
+		l.announcedStart = start
+		feed = l.waiters.followers.take(maxOffset)
 	}
 	l.mu.Unlock()
 	for _, r := range feed {
@@ -150,7 +158,9 @@ func (l Leader) UnsettledSince() (since time.Time, unsettled bool) {
 	return time.Time{}, false
 }
 
-// publishSettled updates UnsettledSince: after the high watermark is published, and before a new role is. The caller holds mu.
+// publishSettled updates what UnsettledSince returns. The caller holds mu. It calls this after it publishes the high
+// watermark and before it publishes a new role, so that a lock-free reader never takes an outdated high watermark for a
+// settled one.
 func (p *Partition) publishSettled() {
 	unsettled := len(p.core.role.Replicas) > 1 && p.core.role.Leads() && !p.core.Settled()
 	switch published := p.unsettledSince.Load() != nil; {

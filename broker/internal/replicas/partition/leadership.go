@@ -36,7 +36,7 @@ func (l Leadership) AwaitEnd(ctx context.Context) {
 	defer l.CancelAwait(r)
 	for l.Await(r, RoleChangeOnly) && !l.Ended() {
 		select {
-		case <-r.C: // the role changed
+		case <-r.C:
 		case <-ctx.Done():
 			return
 		}
@@ -95,7 +95,8 @@ func (l Leadership) AwaitReadable(ctx context.Context) error {
 	}
 }
 
-// readable is Core.Readable. If that is false, the next commit, flush or role wakes r.
+// readable returns Core.Readable. If that is false, it registers r to be woken by the next commit, flush or role
+// change.
 func (l Leadership) readable(r *Reader) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,7 +108,8 @@ func (l Leadership) readable(r *Reader) (bool, error) {
 	case l.core.Readable():
 		return true, nil
 	}
-	l.waiters.readers[r], l.waiters.followers[r] = l.core.high, l.core.flushed
+	l.waiters.readers[r] = l.core.high
+	l.waiters.followers[r] = l.core.flushed
 	return false, nil
 }
 

@@ -2,13 +2,13 @@ package partition
 
 import "github.com/streambus/streambus/engine/batch"
 
-// Membership is a replica's current, uninterrupted stay in the ISR. It is not stored, so it ends with the process.
+// Membership is the current, uninterrupted period that a replica has been in the ISR. It is not stored, so it ends with the process.
 //
 // Only an election without a live ISR can lose committed records, and it leaves the new leader alone in the ISR. Every other
 // replica sees such a role before it rejoins, because it must fetch from that leader first.
 type Membership struct {
 	InSync bool
-	// Since and Until are the leader epochs of the stay's first role, and of the current role.
+	// Since and Until are the leader epochs of the period's first role, and of the current role.
 	Since, Until batch.Epoch
 }
 
@@ -23,10 +23,10 @@ func (m Membership) after(r *Role) Membership {
 	return Membership{true, m.Since, r.Epoch}
 }
 
-// Membership returns the replica's stay in the ISR.
+// Membership returns since when the replica has been in the ISR.
 func (c *Core) Membership() Membership { return c.membership }
 
-// Membership returns the replica's stay in the ISR.
+// Membership calls Core.Membership.
 func (p *Partition) Membership() Membership {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -20,15 +20,18 @@ var ErrNoMirror = errors.New("cannot mirror into a topic without mirror.enable=t
 // false. It returns those whose markers it has appended, and does not wait for replication: a leader that lacks a marker
 // appends its own. Errors: those of Leadership.Append and AppendMarker.
 func (l Leader) AbortForeign(mirrors func() bool, now time.Time) (aborted []engine.ProducerState, err error) {
-	lead, ok := l.Leadership() // first, so that the setting is at least as new as the leader epoch
+	// Read the leadership before the setting, so that the setting is at least as new as the leader epoch.
+	lead, ok := l.Leadership()
 	if !ok {
 		return nil, nil
 	}
+
 	l.mirroring.Lock()
 	defer l.mirroring.Unlock()
 	if mirrors() {
 		return nil, nil
 	}
+
 	for _, p := range l.log.Producers() {
 		if !p.ID.Foreign() || p.TxnStart < 0 {
 			continue
@@ -53,6 +56,7 @@ func (l Leader) AbortForeign(mirrors func() bool, now time.Time) (aborted []engi
 func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) error {
 	l.mirroring.Lock()
 	defer l.mirroring.Unlock()
+
 	r := l.role.Load()
 	switch {
 	case !mirrors():
@@ -62,6 +66,7 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 	case len(r.ISR) < r.effectiveMinISR():
 		return fmt.Errorf("%w: ISR size %d, min.insync.replicas %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
+
 	log, end := replicalog.Of(l.log), l.log.EndOffset()
 	for len(batches) > 0 {
 		b, err := batch.First(batches)
@@ -69,6 +74,8 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 			return fmt.Errorf("%w: %w", engine.ErrCorrupt, err)
 		}
 		batches = batches[len(b):]
+
+		// A retry may begin with batches that the log already has. Any other batch must start at or after its end.
 		if b.NextOffset() <= end {
 			continue
 		}
@@ -78,17 +85,22 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 		if b.BaseOffset() < end {
 			return fmt.Errorf("%w: it has offsets [%d, %d), but the log ends at %d", ErrOffsetMismatch, b.BaseOffset(), b.NextOffset(), end)
 		}
-		if end == 0 && b.BaseOffset() > 0 { // the source has deleted its first records
+
+		// The source has deleted its first records, so the new log must start where the source's does.
+		if end == 0 && b.BaseOffset() > 0 {
 			if err := log.RestartAsLeader(r.Epoch, b.BaseOffset()); err != nil {
 				return fencedAsNotLeader(err)
 			}
 			l.step(Restarted{b.BaseOffset()}, nil)
 		}
+
+		// The engine keeps the batch and Adopt rewrites its header, so it must be a copy.
 		own := append(batch.Batch(nil), b...)
 		own.Adopt(r.Epoch)
 		if err := log.ReceiveAsLeader(r.Epoch, own, nil); err != nil {
 			return fencedAsNotLeader(err)
 		}
+
 		end = b.NextOffset()
 		l.Traffic.appended(end-b.BaseOffset(), len(b))
 		l.mu.Lock()
@@ -97,6 +109,7 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 		}
 		l.mu.Unlock()
 	}
+
 	l.awaitCommit(r, end, w)
 	return nil
 }
@@ -114,7 +127,8 @@ func (l Leader) awaitCommit(r *Role, end batch.Offset, w Waiter) {
 	l.mu.Lock()
 	ready, lost := l.core.AckStatus(r.Epoch, end, true)
 	failed := l.err
-	if lost && failed == nil { // the other waiters have already been failed
+	// The step that ended the leadership has already failed the queued waiters, so w must not join the queue.
+	if lost && failed == nil {
 		failed = ErrNotLeader
 	}
 	if end <= l.core.flushed {
@@ -124,6 +138,7 @@ func (l Leader) awaitCommit(r *Role, end batch.Offset, w Waiter) {
 		l.waiters.committed.add(pendingAppend{end, w})
 	}
 	l.mu.Unlock()
+
 	if ready {
 		w.Done(nil)
 	} else if failed != nil {

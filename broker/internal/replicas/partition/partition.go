@@ -92,13 +92,23 @@ func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", en
 
 // SetRole applies a role from the metadata. It ignores one that is older than the current role.
 func (p *Partition) SetRole(r Role) {
-	replicalog.Of(p.log).Fence(r.Epoch)      // first, so that no append of an older epoch can interleave
-	old, pause := p.Role(), p.gate.current() // read now, so that a transfer that starts in the new role stays paused
-	if r.inSync(r.Self) {                    // before it may lead: followers must be able to reach every offset of Erased
+	// Fence the log first, so that no append of an older epoch can follow the role change.
+	replicalog.Of(p.log).Fence(r.Epoch)
+
+	// Note the current pause before the role changes. A transfer that starts in the new role must stay paused.
+	old := p.Role()
+	pause := p.gate.current()
+
+	// A member of the ISR has a complete log. The engine must know that before this replica can lead, because its
+	// followers must be able to reach every offset in engine.Erased.
+	if r.inSync(r.Self) {
 		replicalog.Of(p.log).ConfirmComplete()
 	}
+
 	high := replicalog.Of(p.log).HighWatermark()
 	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
+
+	// The core may have ignored r, so what follows depends on the role that is in effect.
 	now := p.Role()
 	replicalog.Of(p.log).SetLeader(now.Leads())
 	if now.LeaderChanged(old) {
@@ -106,7 +116,8 @@ func (p *Partition) SetRole(r Role) {
 	}
 }
 
-// step runs the core and notifies waiters outside the lock. err is the cause of a Failed event.
+// step passes an event to the core and carries out its effects. It collects the waiters under the lock, and notifies
+// them after it has released the lock. err is the cause of a Failed event.
 func (p *Partition) step(e Event, err error) {
 	p.mu.Lock()
 	flushed := p.core.flushed
@@ -116,23 +127,30 @@ func (p *Partition) step(e Event, err error) {
 		p.waiters.local.reportFlushed(flushed, fx.Flushed)
 	}
 	n := p.waiters.collect(fx)
-	p.high.Store(int64(p.core.high)) // a truncation may lower it
+
+	// Publish the high watermark even if the step committed nothing, because a truncation may have lowered it.
+	p.high.Store(int64(p.core.high))
 	p.publishSettled()
 	if fx.Committed != batch.NoOffset && p.peers != nil {
 		replicalog.Of(p.log).SetHighWatermark(fx.Committed)
 	}
+
+	// These events may change which tombstones compaction may remove (P9).
 	switch e.(type) {
 	case RoleChanged, Fetched, Tick, LeaderCommitted:
 		p.log.Control().SetReplicatedEnd(p.core.DeletesEnd())
 	}
+
 	switch e.(type) {
 	case RoleChanged, Deposed:
 		now := p.core.Role()
 		p.role.Store(&now)
-		n.wake = append(n.wake, p.waiters.readers.take(maxOffset)...) // consumers may have to switch brokers
+		// Wake all consumers, because they may have to switch brokers.
+		n.wake = append(n.wake, p.waiters.readers.take(maxOffset)...)
 	case Truncated, Restarted:
 		p.sendable = 0
 	}
+
 	switch {
 	case fx.Resign:
 		n.err = p.core.role.NotLeaderError()
@@ -142,6 +160,7 @@ func (p *Partition) step(e Event, err error) {
 	}
 	role := p.core.role
 	p.mu.Unlock()
+
 	n.deliver(p)
 	if fx.ProposeISR != nil {
 		p.peers.ProposeISR(p, role, fx.ProposeISR)
@@ -181,7 +200,8 @@ func (p *Partition) appendToLog(b batch.Batch, epoch batch.Epoch, own engine.Own
 	return p.log.Append(b, epoch, own)
 }
 
-// append is AppendWith in a given role.
+// append is AppendWith in a given role. It returns as soon as the engine has assigned the offsets. A later step
+// completes w, unless the outcome is already known.
 func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, how AppendOptions) (engine.Appended, error) {
 	all := how.All
 	switch {
@@ -190,13 +210,17 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 	case all && !r.HasMinISR():
 		return engine.Appended{}, fmt.Errorf("%w: %d of %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
+
+	// A leadership transfer closes the gate, and waits for the appends that have passed it.
 	if p.peers != nil {
 		if !p.gate.enter() {
 			return engine.Appended{}, ErrTransferring
 		}
 		defer p.gate.exit()
 	}
-	size := len(b) // the append takes ownership of b
+
+	// The engine takes ownership of b. It refuses the batch if SetRole has fenced r's epoch meanwhile.
+	size := len(b)
 	a, err := p.appendToLog(b, r.Epoch, own, how)
 	if err != nil {
 		return a, fencedAsNotLeader(err)
@@ -204,14 +228,18 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 	if !a.Duplicate {
 		p.Traffic.appended(a.Last+1-a.Base, size)
 	}
+
+	// The lock was not held during the append. The batch may be flushed or committed by now, or the leadership may have
+	// ended. The step that did so has not seen w, so this function checks for each outcome before it queues w.
 	p.mu.Lock()
 	ready, lost := p.core.AckStatus(r.Epoch, a.Last+1, all)
 	failed := p.err
-	if lost && failed == nil { // the other waiters have already been failed
+	if lost && failed == nil {
 		failed = ErrNotLeader
 	}
 	if !lost && !a.Duplicate {
-		p.core.Step(Appended{a.Last + 1}) // has no effects: only a flush completes waiters
+		// This event has no effects, so it need not go through step.
+		p.core.Step(Appended{a.Last + 1})
 	}
 	if a.Last < p.core.flushed {
 		reportFlushed(w)
@@ -224,6 +252,7 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 		q.add(pendingAppend{a.Last + 1, w})
 	}
 	p.mu.Unlock()
+
 	switch {
 	case w != nil && ready:
 		w.Done(nil)

@@ -59,10 +59,12 @@ func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 	if !slices.Contains(r.Replicas, f.Broker) {
 		return nil, fmt.Errorf("%w: broker %d is not a replica in this broker's metadata", ErrUnknownEpoch, f.Broker)
 	}
-	// Records of the current epoch come from this leader, flushed or not. It may count an acknowledgement of them at any
-	// moment, so it must never have them truncated.
+
+	// Check for a divergence, except in records of the current epoch. Those come from this leader, flushed or not. It
+	// may count an acknowledgement of them at any moment, so it must never have them truncated.
 	if own := f.LastEpoch == r.Epoch && f.End <= log.EndOffset(); !own && f.LastEpoch != batch.NoEpoch {
-		flushing := log.FlushedEnd() < log.EndOffset() // read first: the flush may finish at any moment
+		// Read this before the end of the epoch, because the flush may finish between the two reads.
+		flushing := log.FlushedEnd() < log.EndOffset()
 		epoch, end, ok := log.EpochEnd(f.LastEpoch)
 		if ok && (epoch < f.LastEpoch || end < f.End) {
 			if newest, _, _ := log.EpochEnd(math.MaxInt32); flushing && epoch == newest && epoch < r.Epoch {
@@ -71,8 +73,10 @@ func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 			return &Diverged{epoch, end}, nil
 		}
 	}
-	// A follower whose records all lie below the leader's log start cannot be compared, and may have diverged.
-	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || f.End == start && f.LastEpoch != batch.NoEpoch || f.End > end {
+
+	// The fetch offset must be within the leader's log. A follower whose records all lie below the leader's log start
+	// cannot be compared, and may have diverged.
+	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || (f.End == start && f.LastEpoch != batch.NoEpoch) || f.End > end {
 		return nil, fmt.Errorf("%w: fetch offset %d, leader's log [%d, %d)", engine.ErrOffsetOutOfRange, f.End, start, end)
 	}
 	return nil, nil
@@ -92,11 +96,10 @@ func MustRestart(log History, start batch.Offset) bool {
 	return end <= start || end == log.StartOffset()
 }
 
-// CanTruncate reports whether truncation can repair a follower's log that is compacted up to cleaned. If not, the
-// follower must restart at the leader's log start offset, start. That is so if the logs diverge below start, because
-// the leader cannot tell where. After an unclean election they may also diverge below the follower's log start or below
-// cleaned. The leader then has older records that the follower has deleted, some in favor of records that it must now
-// truncate.
+// CanTruncate reports whether truncation can repair a follower's log that is compacted up to cleaned. start is the
+// leader's log start offset. Truncation cannot help if the logs diverge below start, because the leader cannot tell
+// where. After an unclean election they may also diverge below the follower's log start or below cleaned. The leader
+// then has older records that the follower has deleted, some in favor of records that it must now truncate.
 func (d Diverged) CanTruncate(log History, start, cleaned batch.Offset) bool {
 	return d.End > start && d.End >= log.StartOffset() && d.TruncationOffset(log) >= cleaned
 }

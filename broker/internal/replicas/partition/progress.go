@@ -12,7 +12,7 @@ type Progress struct {
 	next     batch.Offset
 	window   int // bytes
 	inflight []inflight
-	bytes    int // of inflight
+	bytes    int // the sum of the sizes in inflight
 }
 
 // inflight is an unacknowledged response.
@@ -27,16 +27,19 @@ type inflight struct {
 func (p *Progress) Ack(offset batch.Offset, window int) {
 	p.window = window
 	if window <= 0 {
-		p.next, p.inflight, p.bytes = offset, p.inflight[:0], 0
+		p.next = offset
+		p.inflight, p.bytes = p.inflight[:0], 0
 		return
 	}
+
 	// A response counts as acknowledged once the follower is past its start. Its end may lie in a compacted range,
 	// which no fetch offset reaches.
 	n := 0
 	for ; n < len(p.inflight) && p.inflight[n].from < offset; n++ {
 		p.bytes -= p.inflight[n].bytes
 	}
-	p.next, p.inflight = max(p.next, offset), slices.Delete(p.inflight, 0, n)
+	p.next = max(p.next, offset)
+	p.inflight = slices.Delete(p.inflight, 0, n)
 }
 
 // Next is the offset at which the next response starts.
@@ -48,7 +51,8 @@ func (p *Progress) Paused() bool { return len(p.inflight) > 0 && p.bytes >= p.wi
 // Sent records a response with the records from Next up to next.
 func (p *Progress) Sent(next batch.Offset, bytes int) {
 	p.inflight = append(p.inflight, inflight{p.next, bytes})
-	p.next, p.bytes = next, p.bytes+bytes
+	p.next = next
+	p.bytes += bytes
 }
 
 // Continuity is the follower's side of Progress. It detects a response that does not continue the follower's log,

@@ -30,6 +30,7 @@ func Receive(to Receiver, epoch batch.Epoch, batches []byte, buf Buffer) error {
 	if err := to.Role().CheckFollows(epoch); err != nil {
 		return err
 	}
+
 	for log := to.History(); len(batches) > 0; {
 		b, err := batch.First(batches)
 		if err == nil {
@@ -39,14 +40,18 @@ func Receive(to Receiver, epoch batch.Epoch, batches []byte, buf Buffer) error {
 			return fmt.Errorf("%w: replicated batch: %w", engine.ErrCorrupt, err)
 		}
 		batches = batches[len(b):]
+
 		// A leader that is replaced during a send may read its successor's records, and the logs may diverge before
 		// those.
 		if b.LeaderEpoch() > epoch {
 			return fmt.Errorf("%w: the leader of epoch %d sent records of epoch %d", ErrNotLeader, epoch, b.LeaderEpoch())
 		}
 		if b.NextOffset() <= log.EndOffset() {
-			continue // a read starts with the whole batch that contains its offset
+			// The log has this batch: the leader's read starts with the whole batch that contains its offset.
+			continue
 		}
+
+		// An empty log may need preparation for its first batch.
 		if startsWithin(log, b) {
 			if err := to.Restart(epoch, b.BaseOffset(), to.ProducerSnapshot(b.BaseOffset())); err != nil {
 				return err

@@ -16,7 +16,7 @@ import (
 type Refill struct {
 	p     *Partition
 	Epoch batch.Epoch  // the leader epoch that waits for it
-	end   batch.Offset // of the log before, which the new one reaches too
+	end   batch.Offset // the end offset of the old log, which the new one must reach too
 
 	// setAside is nil once it has succeeded. Only Replace uses it.
 	setAside func() error
@@ -41,7 +41,7 @@ func (r *Refill) Error() string { return "the compacted log is being downloaded 
 // Empty reports whether the log has no records.
 func (r *Refill) Empty() bool { return r.p.Start() == r.p.log.EndOffset() }
 
-// Cancel returns when the Refill no longer changes the log, which is then a prefix of the copy or as it was.
+// Cancel returns once the Refill no longer changes the log. The log is then either unchanged or a prefix of the copy.
 func (r *Refill) Cancel() { _ = r.change(func() error { r.cancelled = true; return nil }) }
 
 // Cancelled reports whether Cancel was called, or the partition has closed or failed.
@@ -57,6 +57,7 @@ func (r *Refill) Done() bool {
 	return r.done
 }
 
+// change calls f under the lock, unless the Refill is cancelled.
 func (r *Refill) change(f func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,14 +72,16 @@ type RemoteLog struct {
 	Start, End batch.Offset
 	LastEpoch  batch.Epoch
 	Scan       func(func(batch.Batch) error) error // yields the batches in order, checked, and for the callee to keep
-	Markers    []batch.Batch                       // that end its open transactions
+	Markers    []batch.Batch                       // the markers that end its open transactions
 }
 
 // Replace writes the copy in place of the log. The log reaches the copy's end last, so after a crash it is behind again.
 // Calls must not overlap. Errors: Scan's, the engine's, the context's.
 func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 	p, log := r.p, replicalog.Of(r.p.log)
-	// This takes long, so it must not hold mu. After a failed attempt, the log has only what that has downloaded.
+
+	// Saving the old records takes long, so it must not hold mu. It happens only once: after a failed attempt, the log
+	// has only the records that the attempt downloaded.
 	if r.setAside != nil && !r.Cancelled() {
 		if err := r.setAside(); err != nil {
 			return err
@@ -88,17 +91,20 @@ func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 	if err := r.change(func() error { return p.emptyAt(from.Start) }); err != nil {
 		return err
 	}
-	// The bucket does not record what compaction had removed before the upload.
+
+	// The bucket does not record what compaction had removed before the upload, so any record may be missing.
 	all := engine.ErasedOffsets{Compacted: from.End, Deletes: from.End, Producers: from.End}
 	if err := r.change(func() error { return log.Inherit(all, engine.ErasedSource{}) }); err != nil {
 		return err
 	}
+
 	receive := func(b batch.Batch) error {
 		return r.change(func() error {
 			switch {
 			case b.NextOffset() <= from.Start:
 				return nil
-			case b.BaseOffset() < from.Start: // the start is inside this batch
+			case b.BaseOffset() < from.Start:
+				// The copy starts inside this batch, and the log can take only the whole batch.
 				if err := p.RestartAt(b.BaseOffset()); err != nil {
 					return err
 				}
@@ -109,7 +115,9 @@ func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 	if err := from.Scan(receive); err != nil {
 		return err
 	}
-	if end := max(from.End, r.end); p.log.EndOffset() < end { // no offset is used twice
+
+	// Extend the log to its former end with a placeholder, so that no offset is assigned twice.
+	if end := max(from.End, r.end); p.log.EndOffset() < end {
 		b := batch.Placeholder(end - 1)
 		b.Stamp(end-1, max(from.LastEpoch, 0))
 		if err := receive(b); err != nil {
@@ -122,6 +130,7 @@ func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 			return err
 		}
 	}
+
 	for p.log.FlushedEnd() < p.log.EndOffset() {
 		if err := errors.Join(ctx.Err(), r.change(p.Err)); err != nil {
 			return err
@@ -129,7 +138,8 @@ func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
 		time.Sleep(time.Millisecond)
 	}
 	return r.change(func() error {
-		p.step(Restarted{p.log.EndOffset()}, nil) // it was all committed or decided before its upload
+		// Every record was committed or decided before its upload, so the whole log counts as committed.
+		p.step(Restarted{p.log.EndOffset()}, nil)
 		log.SetHighWatermark(p.log.EndOffset())
 		r.done = true
 		return nil

@@ -2,8 +2,9 @@ package partition
 
 import "github.com/streambus/streambus/engine/batch"
 
-// Replicated returns the offset below which every replica has the committed records, in the ISR or not. A follower has it
-// from its leader. It is 0 while a replica is down, because its disk may return with less than it has acknowledged.
+// Replicated returns the offset below which every replica has the committed records, whether it is in the ISR or not. A
+// follower returns what its leader has sent. The result is 0 while a replica is down, because that replica's disk may
+// return with less than it has acknowledged.
 func (c *Core) Replicated() batch.Offset {
 	if !c.role.Leads() {
 		return c.leaderReplicated
@@ -21,8 +22,9 @@ func (c *Core) Replicated() batch.Offset {
 	return end
 }
 
-// DeletesEnd returns the offset below which compaction may remove tombstones and transaction markers (P9). A full ISR
-// needs no word from the leader, whose release may not send one.
+// DeletesEnd returns the offset below which compaction may remove tombstones and transaction markers (P9). With a full
+// ISR there is no limit. A follower then does not depend on Replicated, which a leader of an older release does not
+// send.
 func (c *Core) DeletesEnd() batch.Offset {
 	if c.role.fullISR() {
 		return maxOffset

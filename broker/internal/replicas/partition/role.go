@@ -56,8 +56,13 @@ func (r *Role) LeaderChanged(old *Role) bool { return r.Epoch != old.Epoch || r.
 
 // newer reports whether r supersedes o. MinISR may change without a new partition epoch.
 func (r *Role) newer(o *Role) bool {
-	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && (r.PartitionEpoch > o.PartitionEpoch ||
-		r.PartitionEpoch == o.PartitionEpoch && r.MinISR != o.MinISR)
+	switch {
+	case r.Epoch != o.Epoch:
+		return r.Epoch > o.Epoch
+	case r.PartitionEpoch != o.PartitionEpoch:
+		return r.PartitionEpoch > o.PartitionEpoch
+	}
+	return r.MinISR != o.MinISR
 }
 
 // effectiveMinISR returns MinISR, but at least 1.

@@ -14,7 +14,9 @@ func (p *Partition) SetRemoteStart(f func() (start batch.Offset, ok bool)) { p.r
 
 // LogStart returns the log start offset that clients see. The records from there to Start are in tiered storage only.
 func (p *Partition) LogStart() batch.Offset {
-	local := p.Start() // first: records are deleted locally only after a commit that f then reports
+	// Read the local start first. Records are deleted locally only after the remote start is committed, so if they are
+	// gone, remoteStart reports it.
+	local := p.Start()
 	if p.remoteStart != nil {
 		if start, ok := p.remoteStart(); ok {
 			return start
@@ -29,9 +31,10 @@ func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
 	switch epoch, epochEnd, _ := p.log.EpochEnd(last); {
 	case p.log.EndOffset() < end:
 		return false, nil
-	case p.Start() >= end || last == batch.NoEpoch || epoch == last && epochEnd >= end:
+	case p.Start() >= end || last == batch.NoEpoch || (epoch == last && epochEnd >= end):
 		return true, nil
 	}
+
 	// The epoch history may lack an epoch whose batches compaction has removed, so only a batch proves a divergence.
 	span, err := replicalog.Of(p.log).Read(end-1, 1)
 	if err != nil {
@@ -66,8 +69,8 @@ func (p *Partition) emptyAt(at batch.Offset) error {
 }
 
 // HoldTxns says whether the log of the next leader epoch may lack the markers of transactions in tiered storage. If so,
-// the leader rejects transactional batches and markers until ResumeTxns: consumers would take a producer's next
-// transaction for the rest of its last.
+// the leader rejects transactional batches and markers until ResumeTxns. Otherwise consumers would read a producer's
+// next transaction as a continuation of the one that lacks its marker.
 func (p *Partition) HoldTxns(hold bool, epoch batch.Epoch) {
 	if hold {
 		p.verifications.held.Store(&epoch)

@@ -36,7 +36,8 @@ func (g *appendGate) enter() bool {
 func (g *appendGate) exit() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.active--; g.active == 0 && g.drained != nil {
+	g.active--
+	if g.active == 0 && g.drained != nil {
 		close(g.drained)
 		g.drained = nil
 	}
@@ -86,7 +87,8 @@ func (g *appendGate) current() chan struct{} {
 func (g *appendGate) resume(pause chan struct{}) (resumed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if resumed = pause != nil && pause == g.paused; resumed {
+	resumed = pause != nil && pause == g.paused
+	if resumed {
 		close(g.paused)
 		g.paused = nil
 	}
@@ -103,6 +105,8 @@ func (l Leader) PrepareTransfer(ctx context.Context, epoch batch.Epoch, until in
 	if !r.Leads() || r.Epoch != epoch || len(r.ISR) < 2 {
 		return fmt.Errorf("%w, or no other replica is in sync", ErrNotLeader)
 	}
+
+	// If the ISR does not catch up in time, abort the transfer, unless a demoted leader may go ahead regardless.
 	defer func() {
 		if err != nil && l.canAbandonAppends(epoch) {
 			err = nil
@@ -110,11 +114,14 @@ func (l Leader) PrepareTransfer(ctx context.Context, epoch batch.Epoch, until in
 			l.AbortTransfer()
 		}
 	}()
+
 	l.step(TransferStarted{max(until, r.PartitionEpoch+1)}, nil)
 	if err := l.gate.drain(ctx, l.abortTransfer); err != nil {
 		return err
 	}
-	end := l.log.EndOffset() // covers every record acknowledged with acks=1
+
+	// No append is in progress now, so this offset covers every record that was acknowledged with acks=1.
+	end := l.log.EndOffset()
 	return l.waitUntil(ctx, func() bool { return l.HighWatermark() >= end }, func(r *Role) bool { return r.Leads() && r.Epoch == epoch })
 }
 

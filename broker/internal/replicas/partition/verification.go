@@ -35,7 +35,7 @@ type VerificationGuard struct {
 // StartVerification returns a guard. Call it before verifying the producer's transaction with its coordinator.
 func (l Leader) StartVerification(id batch.ProducerID, epoch batch.ProducerEpoch) *VerificationGuard {
 	x := &l.verifications
-	// read the epoch before the log's state
+	// Read the leader epoch before the log's state, so that Append notices a leader change after either read.
 	guard := &VerificationGuard{p: l.Partition, id: id, epoch: epoch, leaderEpoch: l.Epoch()}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -90,7 +90,8 @@ func (g *VerificationGuard) Release() {
 			rest = append(rest, other)
 		}
 	}
-	if x.guards[g.id] = rest; len(rest) == 0 {
+	x.guards[g.id] = rest
+	if len(rest) == 0 {
 		delete(x.guards, g.id)
 	}
 }
@@ -110,7 +111,7 @@ func (l Leader) AppendMarker(id batch.ProducerID, epoch batch.ProducerEpoch, bum
 		return true, nil
 	}
 	for _, guard := range x.guards[id] {
-		// the next transaction may already be starting in a bumped marker's epoch
+		// A guard in a bumped marker's own epoch stays valid, because it belongs to the producer's next transaction.
 		guard.ended = guard.ended || !bumped || guard.epoch < epoch
 	}
 	return false, append()

@@ -6,9 +6,10 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Waiter waits for records to be committed. Done is called once, must not block, and must not call the Partition.
+// Waiter waits until records may be acknowledged. Done is called once, must not block, and must not call the Partition.
 type Waiter interface {
-	// Done receives nil if the records are committed, or the reason why this broker cannot acknowledge them.
+	// Done receives nil if the records are committed, or with acks=1 flushed. Otherwise it receives the reason why this
+	// broker cannot acknowledge them.
 	Done(err error)
 }
 
@@ -48,7 +49,7 @@ func (q waitQueue) count(end batch.Offset) int {
 	return n
 }
 
-// reportFlushed tells the waiters that the flushed end has passed on its way from one offset to another.
+// reportFlushed notifies the waiters whose records end above from and at or below to, which a flush has just covered.
 func (q waitQueue) reportFlushed(from, to batch.Offset) {
 	for _, w := range q[q.count(from):q.count(to)] {
 		reportFlushed(w.waiter)
@@ -95,7 +96,8 @@ func (w *waiters) collect(fx Effects) (n notifications) {
 	if fx.Fail {
 		return w.takeAll()
 	}
-	if fx.Resign { // first, because what the same step commits belongs to a later epoch than theirs (P6)
+	// Fail the old epoch's waiters first, because what the same step commits belongs to a later epoch than theirs (P6).
+	if fx.Resign {
 		n.failed = append(w.committed.takeAll(), w.local.takeAll()...)
 		n.followers = w.followers.take(maxOffset)
 	}
@@ -120,13 +122,17 @@ func (w *waiters) takeAll() notifications {
 
 // deliver notifies the waiters. The caller must not hold a lock.
 func (n *notifications) deliver(p *Partition) {
+	// Queue the partition on the listing readers before any producer is acknowledged, so that a fetch that follows the
+	// acknowledgement finds the partition.
 	for _, r := range n.wake {
-		if r.lists { // first, so that a fetch that follows an acknowledgement finds the partition
+		if r.lists {
 			r.markReady(p)
 		}
 	}
+
 	complete(n.done, nil)
 	complete(n.failed, n.err)
+
 	for _, r := range n.wake {
 		if !r.lists {
 			r.Wake()

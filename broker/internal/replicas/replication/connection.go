@@ -30,6 +30,7 @@ func newConnection(conn *transport.Conn, timeout time.Duration, budget *memory.B
 	return c
 }
 
+// readLoop reads and applies responses until one fails. A response goes to the heap if no buffer is available.
 func (c *connection) readLoop(timeout time.Duration, budget *memory.Budget, apply applyFunc) error {
 	var response wire.FetchResponse
 	var buf *buffer
@@ -40,6 +41,7 @@ func (c *connection) readLoop(timeout time.Duration, budget *memory.Budget, appl
 		}
 		return buf.memory.B
 	}
+
 	for first := true; ; first = false {
 		buf = nil
 		err := c.conn.ReceiveInto(timeout, &response, fetchVersion, alloc)

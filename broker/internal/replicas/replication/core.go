@@ -20,21 +20,23 @@ import (
 type Settings struct {
 	Node           int32
 	MaxWait        time.Duration // how long the leader may hold a fetch
-	Backoff        time.Duration // of a partition after an error
-	MaxBytes       int           // of one response
-	PartitionBytes int           // of one partition in a response
+	Backoff        time.Duration // the delay of a partition after an error
+	MaxBytes       int           // the size limit of one response
+	PartitionBytes int           // the size limit of one partition in a response
 	Logger         *slog.Logger
 
 	// Rate returns the replication throttle in bytes per second that applies to a partition outside the ISR. A negative
 	// rate means unlimited.
 	Rate func(decisions.Partition) int64
-	// MoveRate is like Rate, for a partition that Rate does not limit. It applies only to the records that the leader had
-	// when the copy began, so that a busy partition catches up. nil: unlimited.
+	// MoveRate is like Rate, for a partition that Rate does not limit. It applies only to the records that the leader
+	// had when the copy began, so that a busy partition catches up. Nil means unlimited.
 	MoveRate func(decisions.Partition) int64
-	// Protects is decisions.Policy.ProtectsCommitted; nil: never. If so, Object tells the controller about a leader that
-	// lacks committed records. It must not block, and is called again after each backoff.
+	// Protects reports whether a follower must refuse to truncate committed records (decisions.Policy.ProtectsCommitted).
+	// Nil means that none must.
 	Protects func(decisions.Partition) bool
-	Object   func(decisions.Objection)
+	// Object tells the controller about a leader that lacks such records. It must not block, and is called again after
+	// each backoff.
+	Object func(decisions.Objection)
 }
 
 // Shared is what the Cores of one broker have in common. They may use it concurrently.
@@ -47,8 +49,8 @@ type Shared struct {
 	received atomic.Uint64 // bytes of record batches
 }
 
-// Replica is a follower's copy of a partition; partition.Follower documents the methods. It must be comparable. Only
-// the last group of methods may block, and a Core calls them only in a Realignment.
+// Replica is a follower's replica of a partition; partition.Follower documents the methods. It must be comparable. The
+// methods of the last group may block for long, so a Core calls them only in a Realignment.
 type Replica interface {
 	Name() string
 	Role() *partition.Role
@@ -62,6 +64,7 @@ type Replica interface {
 	Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error
 	UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.Offset)
 	UpdateLogStart(epoch batch.Epoch, at batch.Offset)
+	SetLeaderUnreadable(epoch batch.Epoch, unreadable bool) (changed bool)
 	// AwaitFlush reports whether the log is still being flushed up to end. If so, the shell must call
 	// Core.AcknowledgeFlushed when that is done.
 	AwaitFlush(end batch.Offset) bool
@@ -71,7 +74,6 @@ type Replica interface {
 	BeginInitialSync(epoch batch.Epoch) error
 	Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error
 	MarkStale(required batch.Offset) error
-	SetLeaderUnreadable(epoch batch.Epoch, unreadable bool) (changed bool)
 }
 
 // Core decides what a follower fetches from one leader in one Lane, and what it does with the responses. It has no
@@ -83,17 +85,17 @@ type Core struct {
 
 	replicas   map[decisions.Partition]*replica
 	ids        map[Replica]decisions.Partition // index into replicas: a failover removes thousands at once
-	removed    []decisions.Partition           // since the last fetch
-	pending    []*replica                      // to be included in the next fetch
-	delayed    []*replica
-	flushing   []*replica // replicas with unflushed responses
+	removed    []decisions.Partition           // partitions that the next fetch tells the leader to forget
+	pending    []*replica                      // replicas that the next fetch names
+	delayed    []*replica                      // replicas that are backing off or throttled
+	flushing   []*replica                      // replicas with unflushed responses
 	realigning realignments
 	departures departures
 
 	inSession   bool      // a fetch was sent on the current connection
 	inFlight    int       // fetches without a response
 	answered    int       // fetches with a response, on all connections
-	brokerEpoch int64     // the one that the fetches so far carried
+	brokerEpoch int64     // this broker's epoch, as the fetches so far have carried it
 	rateChecked time.Time // when throttled replicas last checked for a new rate
 }
 
@@ -137,7 +139,8 @@ func (c *Core) Len() int { return len(c.replicas) }
 // Behind counts the replicas that have not received all that the leader had committed at its last response.
 func (c *Core) Behind() (n int) {
 	for _, r := range c.replicas {
-		// A leader that has become ready says nothing about an empty partition, so that error ends with the next response.
+		// errLeaderNotReady does not count. A leader that has become ready sends nothing for an empty partition, so no
+		// response would clear it. backOff resets firstFetch instead, and the next response ends that wait.
 		failing := r.lastErr != nil && !errors.Is(r.lastErr, errLeaderNotReady)
 		if r.firstFetch == 0 || r.firstFetch > c.answered || r.realign != nil || failing || r.log.EndOffset() < r.leaderHigh {
 			n++
@@ -183,17 +186,20 @@ func (c *Core) Disconnected() {
 // Idle reports that no fetch awaits a response.
 func (c *Core) Idle() bool { return c.inFlight == 0 }
 
-// nextFetch returns the number of the next fetch. Its response raises answered to that.
+// nextFetch returns the number of the next fetch. Fetches are numbered from 1 and answered in order, so fetch n has its
+// response once c.answered is at least n.
 func (c *Core) nextFetch() int { return c.answered + c.inFlight + 1 }
 
 // refetchAll includes all replicas in the next fetch, as probes.
 func (c *Core) refetchAll() {
 	c.pending, c.flushing = c.pending[:0], c.flushing[:0]
 	c.delayed = slices.DeleteFunc(c.delayed, func(r *replica) bool { return r.realign == nil })
-	// in a fixed order, which also groups the partitions of a topic in the request
+	// Sorting makes the request deterministic, and groups the partitions of each topic in it.
 	for _, id := range slices.SortedFunc(maps.Keys(c.replicas), decisions.Partition.Compare) {
 		r := c.replicas[id]
-		r.pipelined, r.unflushed, r.flushing = false, nil, false
+		r.pipelined = false
+		r.unflushed = nil
+		r.flushing = false
 		if r.realign == nil {
 			c.pending = append(c.pending, r)
 		}
@@ -208,13 +214,16 @@ const maxInFlight = 3
 // the next delay ends. brokerEpoch is this broker's.
 func (c *Core) Poll(now time.Time, brokerEpoch int64) (due bool, wait time.Duration) {
 	wait = c.releaseDelayed(now)
-	if brokerEpoch != c.brokerEpoch { // the leader ignores fetches with an older broker epoch
+	// The leader ignores positions with an older broker epoch, so all of them must be sent again.
+	if brokerEpoch != c.brokerEpoch {
 		c.brokerEpoch = brokerEpoch
 		c.refetchAll()
 	}
 	c.deferUnflushed()
+
+	// Keep one fetch waiting at the leader, unless every replica is delayed. A departure needs a response too.
 	if c.inFlight == 0 {
-		return len(c.replicas) > 0 && len(c.replicas) != len(c.delayed) || len(c.departures) > 0, wait
+		return (len(c.replicas) > 0 && len(c.replicas) != len(c.delayed)) || len(c.departures) > 0, wait
 	}
 	return c.inFlight < maxInFlight && (len(c.pending) > 0 || len(c.removed) > 0), wait
 }
@@ -225,17 +234,24 @@ func (c *Core) Request() *wire.FetchRequest {
 		ReplicaID: c.Node, ReplicaEpoch: c.brokerEpoch, MaxWaitMs: int32(c.MaxWait.Milliseconds()),
 		MinBytes: 1, MaxBytes: int32(c.MaxBytes), SessionEpoch: 1,
 	}
+	// Session epoch 0 tells the leader that this is the first fetch on the connection.
 	if !c.inSession {
-		req.SessionEpoch, c.inSession = 0, true
+		req.SessionEpoch = 0
+		c.inSession = true
 	}
 	c.inFlight++
-	c.deferUnflushed() // again: a partition may have been added while the shell connected
+
+	// Poll has done this already, but a partition may have been added while the shell connected.
+	c.deferUnflushed()
+
+	// The fetch offset of each partition is its flushed end, which the leader takes as an acknowledgement (F1).
 	for _, r := range c.pending {
 		if r.removed || r.realign != nil {
 			continue
 		}
 		pos := r.Role().Position(r.log)
-		r.start, r.firstFetch = r.log.StartOffset(), cmp.Or(r.firstFetch, c.answered+c.inFlight)
+		r.start = r.log.StartOffset()
+		r.firstFetch = cmp.Or(r.firstFetch, c.answered+c.inFlight)
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != wire.UUID(r.id.Topic) {
 			req.Topics = append(req.Topics, wire.FetchRequestTopic{TopicID: wire.UUID(r.id.Topic)})
 		}
@@ -247,10 +263,12 @@ func (c *Core) Request() *wire.FetchRequest {
 			HasConsumers: r.ReportConsumers(),
 		})
 	}
+
 	for _, at := range c.removed {
 		req.ForgottenTopics = append(req.ForgottenTopics, wire.FetchRequestForgottenTopic{TopicID: wire.UUID(at.Topic),
 			Partitions: []int32{at.Index}})
 	}
+
 	clear(c.pending)
 	c.pending, c.removed = c.pending[:0], nil
 	return req
@@ -263,10 +281,13 @@ func (c *Core) releaseDelayed(now time.Time) (next time.Duration) {
 	if checkRates {
 		c.rateChecked = now
 	}
+
 	c.delayed = slices.DeleteFunc(c.delayed, func(r *replica) bool {
 		left := r.delayedUntil.Sub(now)
 		if r.rate >= 0 && left > 0 {
-			if left = min(left, rateCheckInterval); checkRates && c.rate(r) != r.rate {
+			// A throttle delay may be long, so it ends early if the rate has changed.
+			left = min(left, rateCheckInterval)
+			if checkRates && c.rate(r) != r.rate {
 				left = 0
 			}
 		}
@@ -274,9 +295,12 @@ func (c *Core) releaseDelayed(now time.Time) (next time.Duration) {
 			next = min(next, left)
 			return false
 		}
-		r.delayedUntil, r.rate = time.Time{}, -1
+
+		r.delayedUntil = time.Time{}
+		r.rate = -1
 		switch {
-		case r.scheduled: // the delay began before the realignment, which must not run twice (F6)
+		case r.scheduled:
+			// The delay began before the realignment, which must not run twice (F6).
 		case r.realign != nil:
 			c.scheduleRealignment(r, r.realign)
 		default:
@@ -307,25 +331,31 @@ func (c *Core) deferUnflushed() {
 
 // awaitFlush schedules an acknowledgement for when the log is flushed up to end.
 func (c *Core) awaitFlush(r *replica, end batch.Offset) {
-	if r.unflushed = append(r.unflushed, end); !r.flushing {
-		r.flushing, c.flushing = true, append(c.flushing, r)
+	r.unflushed = append(r.unflushed, end)
+	if !r.flushing {
+		r.flushing = true
+		c.flushing = append(c.flushing, r)
 	}
 }
 
 // AcknowledgeFlushed schedules a fetch for the partitions that have flushed at least one whole response.
 func (c *Core) AcknowledgeFlushed(now time.Time) {
 	c.flushing = slices.DeleteFunc(c.flushing, func(r *replica) bool {
+		// Count the responses that are flushed. AwaitFlush asks for a wake-up at the first one that is not.
 		n := 0
 		for n < len(r.unflushed) && !r.removed && !r.AwaitFlush(r.unflushed[n]) {
 			n++
 		}
+
 		switch {
 		case n == 0:
 		case now.Before(r.delayedUntil):
-			c.delayed = append(c.delayed, r) // throttled
+			// The replica is throttled, so its acknowledgement waits for the end of its delay.
+			c.delayed = append(c.delayed, r)
 		default:
 			c.pending = append(c.pending, r)
 		}
+
 		r.unflushed = slices.Delete(r.unflushed, 0, n)
 		r.flushing = len(r.unflushed) > 0 && !r.removed
 		return !r.flushing

@@ -5,6 +5,14 @@
 //	           └─▶ flushed                                                   │
 //	 high watermark moves when both have flushed ◀── the next fetch ◀────────┘
 //
+// One round trip takes these steps. Package partition describes what happens on the leader before and after them.
+//
+//  1. The follower names a partition and its flushed end in a fetch (Core.Request).
+//  2. The leader records that position as an acknowledgement (Session.Fetch), and holds the fetch.
+//  3. When the partition has new records, the leader puts them into the response (Session.Fill).
+//  4. The follower appends them (Core.HandleResponse). After their flush it queues the partition for the next fetch
+//     (Core.AcknowledgeFlushed).
+//
 // There are two connections for each leader, one for the replicas in the ISR and one for those that catch up. Each has
 // up to three fetches outstanding. A fetch names only the partitions that have flushed a response since the last one,
 // so an idle partition costs nothing. One group commit flushes all of them.
@@ -23,6 +31,8 @@
 //	gate.go          the operations that remove records, each with the permission of package reconcile
 //	erased.go        whether a replica may continue from a compacted log, and what it inherits
 //	throttle.go      replication quotas, and the sizes of responses and windows
+//	unreadable.go    reporting a leader that cannot read the records that a replica needs
+//	older_peers.go   following a leader of an older release
 //
 // The shell around Core:
 //

@@ -20,6 +20,7 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 	if in.ErrorCode != wire.CodeNone || len(in.Records) == 0 {
 		return nil
 	}
+
 	own, _ := r.Erased()
 	e := in.Tags.Erased
 	if e == nil && !own.Stale {
@@ -27,6 +28,7 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 	} else if e == nil {
 		e = new(wire.Erased)
 	}
+
 	leader := engine.ErasedOffsets{Compacted: batch.Offset(e.Compacted), Deletes: batch.Offset(e.Deletes), Producers: batch.Offset(e.Producers)}
 	from, end := engine.ErasedSource{Epoch: epoch, Removals: e.Removals}, r.log.EndOffset()
 	switch step := own.Resume(leader, from, r.log.StartOffset(), end); {
@@ -34,16 +36,20 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 		return nil
 	case step == engine.ResumeInherit:
 		return func() error { return r.Inherit(leader, from) }
-	case !own.Stale && compactedUpTo(in.Records, end) == 0: // the leader's record may overstate, as after an upgrade
+	case !own.Stale && compactedUpTo(in.Records, end) == 0:
+		// These batches continue the log without a missing offset. The leader may overstate what it has removed, as
+		// after an upgrade.
 		return nil
 	}
 	return c.condemn(r, epoch, leader.Deletes, errStale)
 }
 
-// condemn returns the operation that has package reconcile replace a replica, by one that reaches an offset.
+// condemn returns the operation that marks a replica as stale, so that package reconcile replaces it. The replacement
+// is incomplete until it reaches the offset required. The operation always fails, which makes the replica back off.
 func (c *Core) condemn(r *replica, epoch batch.Epoch, required batch.Offset, why error) func() error {
 	own, _ := r.Erased()
-	if own.Stale || c.inSync(r) { // a member of the ISR gives up no record; the leader removes it when it lags
+	// A member of the ISR gives up no record. It stops appending, and the leader removes it from the ISR when it lags.
+	if own.Stale || c.inSync(r) {
 		return func() error { return why }
 	}
 	end := r.log.EndOffset()

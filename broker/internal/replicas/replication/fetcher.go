@@ -86,7 +86,8 @@ func (f *fetcher) admits(at decisions.Partition) bool {
 func (f *fetcher) release(p *partition.Partition) (h Handover, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if h, ok = f.core.Release(followed{partition.Follower{Partition: p}, f.reader}); ok {
+	h, ok = f.core.Release(followed{partition.Follower{Partition: p}, f.reader})
+	if ok {
 		p.CancelAwait(f.reader)
 		f.wake()
 	}
@@ -106,11 +107,13 @@ func (f *fetcher) run() {
 	f.alarm = alarm.New(f.wake)
 	defer f.alarm.Stop()
 	defer f.disconnect()
+
 	for f.manager.ctx.Err() == nil {
 		if err := f.maybeFetch(); err != nil {
 			f.fail(err)
 			continue
 		}
+
 		var status <-chan error
 		if f.conn != nil {
 			status = f.conn.status
@@ -123,6 +126,7 @@ func (f *fetcher) run() {
 				f.reachability.recovered(f)
 			}
 		case <-f.reader.C:
+			// The core knows which replicas await a flush, so the reader's list is only emptied.
 			f.reader.TakeReady(1 << 20)
 			f.acknowledgeFlushed()
 		case <-f.woken:
@@ -140,15 +144,21 @@ func (f *fetcher) fail(err error) {
 	f.mu.Lock()
 	unused := f.conn != nil && f.core.Idle() && errors.Is(err, os.ErrDeadlineExceeded)
 	f.mu.Unlock()
-	if f.disconnect(); unused { // the leader owed no response, so its silence is no reason to suspect it
+	f.disconnect()
+
+	// An idle connection has timed out. The leader owed no response, so its silence is no reason to suspect it.
+	if unused {
 		return
 	}
 	if f.manager.ctx.Err() == nil {
 		f.manager.o.Disconnected(f.leader, err)
 	}
-	if wasUp { // reconnect immediately, to learn whether the leader's process has died
+
+	// If the connection had been working, reconnect at once, to learn whether the leader's process has died.
+	if wasUp {
 		return
 	}
+
 	if f.manager.ctx.Err() == nil {
 		f.reachability.failed(f, err)
 	}
@@ -181,13 +191,15 @@ func (f *fetcher) poll() (due bool) {
 func (f *fetcher) maybeFetch() error {
 	f.mu.Lock()
 	due := f.poll()
-	if f.core.Len() == 0 { // the leader has been replaced
+	// This broker no longer follows that leader, so earlier failures to reach it no longer count.
+	if f.core.Len() == 0 {
 		f.reachability = reachability{}
 	}
 	f.mu.Unlock()
 	if !due {
 		return nil
 	}
+
 	if f.conn == nil {
 		if err := f.connect(); err != nil {
 			return err
@@ -239,6 +251,7 @@ func (f *fetcher) handleResponse(response *wire.FetchResponse, buf *buffer) erro
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer f.startRealignments()
+	// The plug makes all batches of the response share one flush.
 	if plug := f.manager.o.Plug; plug != nil {
 		defer plug().Unplug()
 	}

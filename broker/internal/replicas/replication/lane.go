@@ -30,7 +30,7 @@ func LaneOf(r *partition.Role) Lane {
 // Handover is what a replica takes along to the other lane. It starts there with a probe.
 type Handover struct {
 	id      decisions.Partition
-	full    bool // without it, the probe would tell the leader that the disk has space again
+	full    bool // keeps the probe from reporting that the disk has space again
 	lastErr error
 }
 
@@ -62,8 +62,9 @@ func (c *Core) Adopt(p Replica, h Handover) {
 // Each maps to the number of the fetch that tells the leader to forget it.
 type departures map[decisions.Partition]int
 
-// answered takes the response to a fetch, which is the last to name the partitions that were forgotten up to then. The
-// exception is a response with producer state: Session.Fill may have deferred other refusals to the next one.
+// answered removes the departures that the response to a fetch ends. No later response names a partition that this
+// fetch or an earlier one has told the leader to forget. The exception follows a response with producer state, because
+// Session.Fill may then have deferred other refusals to the next response.
 func (d departures) answered(fetch int, response *wire.FetchResponse) {
 	if len(d) == 0 {
 		return

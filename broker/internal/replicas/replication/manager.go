@@ -19,7 +19,7 @@ import (
 type Options struct {
 	Settings
 	Dialer             *transport.Dialer
-	ReceiveBufferBytes int                                 // of each socket; 0 or less: autotuned
+	ReceiveBufferBytes int                                 // the size of each socket's buffer; autotuned if 0 or less
 	Target             func(broker int32) transport.Target // zero if the address is unknown
 	BrokerEpoch        func() int64                        // this broker's current broker epoch
 	Disconnected       func(broker int32, err error)       // a connection to a leader broke or could not be established
@@ -37,7 +37,7 @@ type Manager struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	budget *memory.Budget // of buffers
+	budget *memory.Budget // limits the response buffers
 	states *statelog.Logger
 	shared Shared
 	roles  *partition.Reader // woken by the role changes of the replicated partitions
@@ -123,7 +123,8 @@ func (m *Manager) Stop(p *partition.Partition, free func()) (stopped bool) {
 	defer a.mu.Unlock()
 	a.stopped = true
 	p.CancelAwait(m.roles)
-	if stopped = a.fetcher.remove(p, free); stopped || free == nil {
+	stopped = a.fetcher.remove(p, free)
+	if stopped || free == nil {
 		m.mu.Lock()
 		delete(m.byPartition, p)
 		m.mu.Unlock()
@@ -163,13 +164,16 @@ func (m *Manager) changeLane(p *partition.Partition) (done bool) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.stopped || !p.Await(m.roles, partition.RoleChangeOnly) { // before the role is read, so that no change is missed
+
+	// Register for the next role change before fetcherFor reads the role, so that no change is missed.
+	if a.stopped || !p.Await(m.roles, partition.RoleChangeOnly) {
 		return true
 	}
 	to := m.fetcherFor(p, a.fetcher.leader)
 	if to == nil || to == a.fetcher {
 		return true
 	}
+
 	if !to.admits(a.at) {
 		return false
 	}
@@ -181,8 +185,8 @@ func (m *Manager) changeLane(p *partition.Partition) (done bool) {
 	return ok
 }
 
-// Behind returns Core.Behind of all leaders' catch-up lanes. It does not wait for a lane that is applying a response, which
-// may wait for the disk, but returns math.MaxInt.
+// Behind returns the sum of Core.Behind over all catch-up lanes. If a lane is busy, it returns math.MaxInt instead of
+// waiting, because a lane that applies a response may be waiting for the disk.
 func (m *Manager) Behind() (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

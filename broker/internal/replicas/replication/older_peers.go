@@ -8,8 +8,9 @@ import (
 
 // This file has the package's branches for brokers of older releases.
 
-// assumeErased is resumption for a leader of an older release, which does not say what it has removed. The replica
-// continues, as that release's do, but passes on that anything committed may be missing.
+// assumeErased is resumption for a leader of an older release, which does not say what compaction has removed. The
+// replica continues, as the followers of that release do. If the batches have gaps, it first records that any committed
+// record may be missing, so that its own followers learn of it later.
 func (c *Core) assumeErased(r *replica, own engine.Erased, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
 	high := batch.Offset(in.HighWatermark)
 	if high <= own.Deletes || high <= r.log.EndOffset() || c.inSync(r) || compactedUpTo(in.Records, r.log.EndOffset()) <= own.Deletes {

@@ -14,16 +14,16 @@ import (
 type rank uint8
 
 const (
-	waited  rank = iota // the follower is in the ISR, so producers wait for it
-	needed              // the partition is below min ISR without the follower
-	backlog             // any other
+	inISR       rank = iota // the follower is in the ISR, so producers wait for it
+	belowMinISR             // the partition is below min ISR without the follower
+	catchingUp              // the partition accepts writes without the follower
 )
 
 // ranked is a partition that has something to send.
 type ranked[P Source] struct {
 	*sessionPartition[P]
 	rank    rank
-	records batch.Offset // not sent yet; only if it is needed
+	records batch.Offset // records not sent yet; set only for belowMinISR
 }
 
 // takeReady dequeues the partitions that have something to send, in the order of sending. The result is valid until the
@@ -34,16 +34,21 @@ func (s *Session[P]) takeReady() []ranked[P] {
 	for _, p := range s.host.TakeReady(maxResponsePartitions) {
 		x := ranked[P]{sessionPartition: s.partitions[p]}
 		switch r := p.Role(); {
-		case x.sessionPartition == nil: // no longer fetched
+		case x.sessionPartition == nil:
+			// The follower no longer fetches this partition.
 			continue
 		case slices.Contains(r.ISR, s.follower):
+			x.rank = inISR
 		case r.HasMinISR():
-			x.rank = backlog
+			x.rank = catchingUp
 		default:
-			x.rank, x.records, anyNeeded = needed, p.History().EndOffset()-x.progress.Next(), true
+			x.rank = belowMinISR
+			x.records = p.History().EndOffset() - x.progress.Next()
+			anyNeeded = true
 		}
 		s.ready = append(s.ready, x)
 	}
+
 	if anyNeeded {
 		slices.SortStableFunc(s.ready, func(a, b ranked[P]) int {
 			return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.records, b.records))
@@ -52,8 +57,9 @@ func (s *Session[P]) takeReady() []ranked[P] {
 	return s.ready
 }
 
-// yields reports whether a partition waits for the next response, because this one has some bytes of needed partitions.
-// The follower acknowledges none of them before it has received and flushed the whole response.
+// yields reports whether a partition must wait for the next response, because this one already has urgentBytes of
+// partitions below min ISR. The follower acknowledges none of those before it has received and flushed the whole
+// response, so the response should stay short.
 func (x ranked[P]) yields(neededBytes int) bool {
-	return neededBytes > 0 && (x.rank == backlog || neededBytes >= x.maxBytes/2)
+	return neededBytes > 0 && (x.rank == catchingUp || neededBytes >= x.maxBytes/2)
 }

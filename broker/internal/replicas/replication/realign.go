@@ -27,9 +27,12 @@ type realignments struct {
 // needs none.
 func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
 	if resume := c.resumption(r, epoch, in); resume != nil {
-		return resume // drops the records, which the leader resends
+		// The response's records are dropped, and the leader sends them again after the realignment.
+		return resume
 	}
-	start, reason := batch.Offset(in.LogStartOffset), "the fetch offset is outside the leader's log"
+
+	start := batch.Offset(in.LogStartOffset)
+	reason := "the fetch offset is outside the leader's log"
 	switch {
 	case in.Tags.DivergingEpoch != nil:
 		d := partition.Diverged{Epoch: batch.Epoch(in.Tags.DivergingEpoch.Epoch), End: batch.Offset(in.Tags.DivergingEpoch.EndOffset)}
@@ -38,20 +41,26 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 		switch {
 		case d.Loses(r.log, committed, start):
 			return c.refuse(r, epoch, d, committed)
-		case committed > max(to, start): // either the leader lacks an epoch's committed records, or it has compacted them all
+		case committed > max(to, start):
+			// Either the leader lacks an epoch's committed records, or it has compacted them all. The follower cannot
+			// tell which, so its log is set aside instead of truncated.
 			return c.condemn(r, epoch, committed, errUnknownEpoch)
 		case d.CanTruncate(r.log, start, erased.Compacted):
 			return c.truncation(r, epoch, d, start)
-		case d.End > max(start, r.log.StartOffset()): // a reset would delete the records that the logs have in common
+		case d.End > max(start, r.log.StartOffset()):
+			// Truncation is impossible, and a reset would delete the records that the logs have in common.
 			return c.condemn(r, epoch, to, errCompactedAway)
 		}
 		reason = "the log diverged from the leader's in a range that was deleted or compacted"
+
 	case in.ErrorCode == wire.CodeNone && len(in.Records) > 0 && r.Blank():
-		// drops the records, which the leader resends: keeping them for thousands of replicas would take too much
-		// memory
+		// The response's records are dropped, and the leader sends them again. Keeping them for thousands of replicas
+		// would take too much memory.
 		return func() error { return r.BeginInitialSync(epoch) }
+
 	case in.ErrorCode == wire.CodeNone && partition.StartsWithin(r.log, in.Records):
-		batches, high := slices.Clone(in.Records), batch.Offset(in.HighWatermark) // the response buffer is reused
+		// Receive will restart the log, which waits for a checkpoint. The response buffer is reused before then.
+		batches, high := slices.Clone(in.Records), batch.Offset(in.HighWatermark)
 		return func() error {
 			if err := r.Receive(epoch, batches, nil); err != nil {
 				return err
@@ -60,10 +69,13 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 			r.UpdateHighWatermark(epoch, high, 0)
 			return nil
 		}
+
 	case in.ErrorCode != wire.CodeOffsetOutOfRange:
 		return nil
 	}
-	producers := []byte(in.Tags.Producers) // empty from a leader of an older release
+
+	// The log must start over at the leader's start. A leader of an older release sends no producer state for that.
+	producers := []byte(in.Tags.Producers)
 	return c.reset(r, epoch, start, producers, reason)
 }
 
@@ -91,8 +103,12 @@ func (c *Core) refuse(r *replica, epoch batch.Epoch, d partition.Diverged, commi
 
 // scheduleRealignment suspends a replica's fetches until realign has run.
 func (c *Core) scheduleRealignment(r *replica, realign func() error) {
-	r.realign, r.pipelined, r.continuity, r.unflushed = realign, false, partition.Continuity{}, nil
-	r.scheduled, c.realigning.queued = true, append(c.realigning.queued, r)
+	r.realign = realign
+	r.pipelined = false
+	r.continuity = partition.Continuity{}
+	r.unflushed = nil
+	r.scheduled = true
+	c.realigning.queued = append(c.realigning.queued, r)
 }
 
 // Realignment is the truncation, reset or initialization of one replica's log.
@@ -106,7 +122,8 @@ type Realignment struct {
 func (c *Core) StartRealignments() (started []Realignment) {
 	for len(c.realigning.queued) > 0 && len(c.realigning.running) < maxRealignments {
 		r := c.realigning.queued[0]
-		if c.realigning.queued = c.realigning.queued[1:]; r.removed {
+		c.realigning.queued = c.realigning.queued[1:]
+		if r.removed {
 			continue
 		}
 		c.realigning.running[r.Replica] = r
@@ -130,6 +147,9 @@ func (c *Core) Realigned(now time.Time, x Realignment, err error) {
 		c.backOff(now, r, err)
 	default:
 		c.pending = append(c.pending, r)
-		r.lastErr, r.notReadyBackoff, r.full, r.firstFetch = nil, 0, false, 0
+		r.lastErr = nil
+		r.notReadyBackoff = 0
+		r.full = false
+		r.firstFetch = 0
 	}
 }

@@ -25,25 +25,32 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 	c.inFlight--
 	c.answered++
 	c.departures.answered(c.answered, response)
+
 	for i := range response.Topics {
 		t := &response.Topics[i]
 		for j := range t.Partitions {
-			r, in := c.replicas[decisions.Partition{Topic: meta.UUID(t.TopicID), Index: t.Partitions[j].PartitionIndex}], &t.Partitions[j]
+			in := &t.Partitions[j]
+			r := c.replicas[decisions.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
 			if r == nil || r.realign != nil {
 				continue
 			}
+
+			// Discard a response from an older leader epoch (F2). A fetch in the current epoch follows.
 			epoch := r.Role().Epoch
 			if in.Tags == nil || in.Tags.CurrentLeader == nil || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {
-				continue // F2: the response is from an older leader epoch, and a new fetch follows
+				continue
 			}
 			r.leaderHigh = max(r.leaderHigh, batch.Offset(in.HighWatermark))
+
+			// This error is outdated if the log has grown since that fetch. The next fetch reports the new end.
 			if in.ErrorCode == wire.CodeOffsetOutOfRange && !partition.MustRestart(r.log, batch.Offset(in.LogStartOffset)) {
-				continue // the log has grown since that fetch, and the next one reports it
+				continue
 			}
 			if !r.continuity.Continues(batch.Offset(in.Tags.Covers.From), r.log.EndOffset()) {
 				c.rewind(now, r)
 				continue
 			}
+
 			if realign := c.realignmentFor(r, epoch, in); realign != nil {
 				c.scheduleRealignment(r, realign)
 				continue
@@ -51,6 +58,8 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 			c.handlePartition(now, r, epoch, in, buf)
 		}
 	}
+
+	// This also registers for the flush of what was just appended.
 	c.AcknowledgeFlushed(now)
 	return nil
 }
@@ -58,7 +67,8 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 // rewind makes the leader send from this log's end again, after a response that does not continue the log (F4). A
 // partition that is backing off does so when its backoff ends.
 func (c *Core) rewind(now time.Time, r *replica) {
-	if r.pipelined = false; !now.Before(r.delayedUntil) {
+	r.pipelined = false
+	if !now.Before(r.delayedUntil) {
 		c.pending = append(c.pending, r)
 	}
 }
@@ -67,18 +77,22 @@ func (c *Core) rewind(now time.Time, r *replica) {
 func (c *Core) handlePartition(now time.Time, r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition, buf partition.Buffer) {
 	c.trackStorageErrors(now, r, epoch, in.ErrorCode == wire.CodeKafkaStorageError)
 	err := c.receive(now, r, epoch, in, buf)
-	if errors.Is(err, engine.ErrFull) { // deleting what the leader has deleted may be the only way to free space
+	// On a full disk, deleting what the leader has deleted may be the only way to free space.
+	if errors.Is(err, engine.ErrFull) {
 		r.trim(epoch, batch.Offset(in.LogStartOffset))
 	}
 	if err != nil {
 		c.backOff(now, r, err)
 		return
 	}
+
 	if in.HighWatermark >= 0 {
 		r.UpdateHighWatermark(epoch, batch.Offset(in.HighWatermark), batch.Offset(in.Tags.Replicated))
 		start := batch.Offset(in.LogStartOffset)
 		r.trim(epoch, start)
-		if start > r.start && len(in.Records) == 0 { // report the new log start offset soon: DeleteRecords waits for it
+		// DeleteRecords waits until the follower reports its new log start offset. Without records there is no flush to
+		// acknowledge, so schedule a fetch for when the trim should be done.
+		if start > r.start && len(in.Records) == 0 {
 			r.delayedUntil, r.rate = now.Add(trimDelay), -1
 			c.delayed = append(c.delayed, r)
 		}
@@ -86,6 +100,7 @@ func (c *Core) handlePartition(now time.Time, r *replica, epoch batch.Epoch, in 
 	r.lastErr, r.notReadyBackoff = nil, 0
 }
 
+// receive appends one partition's records, and schedules their acknowledgement. It also returns the leader's error.
 func (c *Core) receive(now time.Time, r *replica, epoch batch.Epoch, in *wire.FetchResponsePartition, buf partition.Buffer) error {
 	switch {
 	case in.ErrorCode == wire.CodeNotLeaderOrFollower, in.ErrorCode == wire.CodeUnknownLeaderEpoch, in.ErrorCode == wire.CodeUnknownTopicID:
@@ -98,11 +113,16 @@ func (c *Core) receive(now time.Time, r *replica, epoch batch.Epoch, in *wire.Fe
 	if err := r.Receive(epoch, in.Records, buf); err != nil {
 		return err
 	}
-	r.full, r.delayedUntil = false, time.Time{} // ends any backoff
+
+	// The append ends any backoff, and lets the leader send ahead of the acknowledgements.
+	r.full = false
+	r.delayedUntil = time.Time{}
 	c.received.Add(uint64(len(in.Records)))
 	r.pipelined = true
 	r.continuity.Appended(batch.Offset(in.Tags.Covers.Next))
 	c.awaitFlush(r, r.log.EndOffset())
+
+	// Settings.MoveRate applies only to the records that the leader had committed at this first response.
 	if r.backlog == 0 {
 		r.backlog = max(batch.Offset(in.HighWatermark), 1)
 	}
@@ -130,21 +150,28 @@ func (c *Core) backOff(now time.Time, r *replica, err error) {
 	if exhausted && r.full && !c.inSync(r) {
 		delay = max(delay, fullBackoff)
 	}
-	if errors.Is(err, errLeaderNotReady) { // clients are waiting for this
+	// Clients wait until the new leader's followers have fetched, so this backoff starts short.
+	if errors.Is(err, errLeaderNotReady) {
 		r.notReadyBackoff = backoff.Next(r.notReadyBackoff, initialBackoff, delay)
-		delay, r.firstFetch = r.notReadyBackoff, 0
+		delay = r.notReadyBackoff
+		r.firstFetch = 0
 	}
-	r.delayedUntil, r.rate, r.pipelined = now.Add(delay), -1, false
+	r.delayedUntil = now.Add(delay)
+	r.rate = -1
+	r.pipelined = false
+
 	c.pending = slices.DeleteFunc(c.pending, func(x *replica) bool { return x == r })
 	if exhausted && !r.full && r.realign == nil {
+		// Producers wait for this replica until the leader knows that it is full, so it fetches once without delay.
 		r.full = true
-		c.pending = append(c.pending, r) // immediately: producers wait for this replica until the leader knows
+		c.pending = append(c.pending, r)
 	} else {
 		c.delayed = append(c.delayed, r)
 	}
-	// the text includes the free space, which changes
+
+	// Log an error only if it differs from the last. The text of ErrFull includes the free space, which changes.
 	full := errors.Is(err, engine.ErrFull) && errors.Is(r.lastErr, engine.ErrFull)
-	if r.lastErr == nil || r.lastErr.Error() != err.Error() && !full {
+	if r.lastErr == nil || (r.lastErr.Error() != err.Error() && !full) {
 		level := c.Logger.Debug
 		if errors.Is(err, engine.ErrCorrupt) || errors.Is(err, engine.ErrFull) || errors.Is(err, fs.ErrPermission) {
 			level = c.Logger.Warn

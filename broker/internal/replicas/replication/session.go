@@ -40,7 +40,7 @@ type Records[P Source] interface {
 
 // Prefetcher is Records that may have to read from a disk.
 type Prefetcher[P Source] interface {
-	// Cold reports whether the last Read has done so.
+	// Cold reports whether the last Read had to read from the disk.
 	Cold() bool
 	// Prefetch is engine.Log.Prefetch for a Read that follows.
 	Prefetch(p P, from batch.Offset, maxBytes int) (bytes int)
@@ -84,15 +84,15 @@ type sessionPartition[P Source] struct {
 	progress      partition.Progress
 	filled        uint64 // Session.fills when its records were last sent
 	behind        bool   // it is in Session.behind
-	hasConsumers  bool   // on the follower
+	hasConsumers  bool   // consumers fetch this partition from the follower
 	forgotten     bool
 }
 
-// refusal is an error or a divergence.
+// refusal is the response for a partition whose fetch has failed, or whose log diverges from the leader's.
 type refusal[P Source] struct {
 	fetched
-	p        P            // zero: not on this broker
-	start    batch.Offset // of the leader's log; 0 without p
+	p        P            // zero if the partition is not on this broker
+	start    batch.Offset // the leader's log start offset; 0 without p
 	diverged *partition.Diverged
 	err      error
 }
@@ -108,6 +108,7 @@ func NewSession[P Source](node int32, host Host[P]) *Session[P] {
 func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFunc) (wake bool) {
 	s.follower = req.ReplicaID
 	wasAwaited := s.awaited
+
 	for i := range req.ForgottenTopics {
 		for _, index := range req.ForgottenTopics[i].Partitions {
 			if p, err := s.host.Lookup(req.ForgottenTopics[i].TopicID, index); err == nil {
@@ -115,6 +116,7 @@ func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFu
 			}
 		}
 	}
+
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for j := range t.Partitions {
@@ -132,6 +134,8 @@ func (s *Session[P]) update(req *wire.FetchRequest, topic wire.UUID, in *wire.Fe
 		s.refusals = append(s.refusals, refusal[P]{fetched: id, err: err})
 		return
 	}
+
+	// The position is the follower's acknowledgement. Recording it may commit records and complete their producers.
 	at := partition.Position{
 		Broker: req.ReplicaID, BrokerEpoch: req.ReplicaEpoch, Epoch: id.epoch, LastEpoch: batch.Epoch(in.LastFetchedEpoch),
 		End: batch.Offset(in.FetchOffset), Start: batch.Offset(in.LogStartOffset), Full: in.PartitionMaxBytes < 0,
@@ -141,18 +145,27 @@ func (s *Session[P]) update(req *wire.FetchRequest, topic wire.UUID, in *wire.Fe
 		s.refusals = append(s.refusals, refusal[P]{id, p, p.History().StartOffset(), diverged, err})
 		return
 	}
+
+	// What was sent in an earlier leader epoch does not count in this one.
 	c := s.partitions[p]
 	if c == nil {
 		c = &sessionPartition[P]{p: p}
 		s.partitions[p] = c
 	} else if c.epoch != id.epoch {
-		c.highWatermark, c.progress = 0, partition.Progress{}
+		c.highWatermark = 0
+		c.progress = partition.Progress{}
 	}
-	c.fetched, c.maxBytes, c.start = id, int(in.PartitionMaxBytes), at.Start
+	c.fetched = id
+	c.maxBytes = int(in.PartitionMaxBytes)
+	c.start = at.Start
 	c.progress.Ack(at.End, int(in.WindowBytes))
-	c.hasConsumers, s.awaited = in.HasConsumers, s.awaited || in.HasConsumers
+	c.hasConsumers = in.HasConsumers
+	s.awaited = s.awaited || in.HasConsumers
+
+	// The acknowledgement may advance the high watermark, which the follower must then be told.
 	if !c.behind {
-		c.behind, s.behind = true, append(s.behind, c)
+		c.behind = true
+		s.behind = append(s.behind, c)
 	}
 	s.await(c, c.progress.Next())
 }
@@ -163,7 +176,9 @@ func (s *Session[P]) await(c *sessionPartition[P], from batch.Offset) {
 		return
 	}
 	s.host.Await(c.p, from)
-	if c.p.History().StartOffset() > c.start { // checked last: a trim wakes only the readers already registered
+	// Check the log start offset after registering, because a trim wakes only the readers that are registered. Waiting
+	// for NoOffset makes the partition ready at once.
+	if c.p.History().StartOffset() > c.start {
 		s.host.Await(c.p, batch.NoOffset)
 	}
 }
@@ -205,28 +220,37 @@ const maxResponsePartitions = 4096
 func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes int) {
 	s.fills++
 	bytes := 0
+
+	// No records may overtake a refusal. If the refusals fill the response, the rest go first in the next one.
 	for i, r := range s.refusals {
-		if bytes > 0 && bytes >= maxBytes { // the rest go first in the next response: no records may overtake a refusal
+		if bytes > 0 && bytes >= maxBytes {
 			s.refusals = s.refusals[i:]
 			return
 		}
 		bytes += s.refuse(out, r)
 	}
 	s.refusals = nil
-	neededBytes, ready := 0, s.takeReady()
+
+	neededBytes := 0
+	ready := s.takeReady()
 	disk, _ := records.(Prefetcher[P])
 	for i, x := range ready {
 		switch c := x.sessionPartition; {
-		case c.forgotten: // it was ready twice
+		case c.forgotten:
+			// The partition is in the list twice, and its first turn has dropped it from the session.
 		case c.progress.Paused():
 			s.pause(c)
-		case bytes > 0 && bytes >= maxBytes, x.yields(neededBytes): // always send one batch, or the follower could never get past it
-			s.await(c, c.progress.Next()) // in the next response
+		case bytes > 0 && bytes >= maxBytes, x.yields(neededBytes):
+			// The partition waits for the next response. An empty response always takes a batch, however large, or the
+			// follower could never get past that batch.
+			s.await(c, c.progress.Next())
 		default:
 			size := s.send(out, records, c, min(c.maxBytes, maxBytes-bytes))
-			if bytes += size; x.rank == needed {
+			bytes += size
+			if x.rank == belowMinISR {
 				neededBytes += size
 			}
+			// After the first read from the disk, start the remaining reads together, so that they overlap.
 			if disk != nil && disk.Cold() {
 				prefetch(disk, ready[i+1:], maxBytes-bytes, neededBytes)
 				disk = nil
@@ -234,6 +258,8 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 		}
 	}
 	clear(s.ready)
+
+	// A response that is sent anyway also carries the new high watermarks of the other partitions.
 	if len(out.Topics) > 0 {
 		s.AddHighWatermarks(out)
 	}
@@ -256,6 +282,8 @@ func (s *Session[P]) send(out *wire.FetchResponse, records Records[P], c *sessio
 		s.forget(c.p)
 		return s.refuse(out, refusal[P]{fetched: c.fetched, p: c.p, start: c.p.History().StartOffset(), err: err})
 	}
+
+	// Without records, the partition is in the response only to announce a new log start offset.
 	if size == 0 {
 		if c.p.History().StartOffset() > c.start {
 			s.add(out, c, 0)
@@ -263,10 +291,14 @@ func (s *Session[P]) send(out *wire.FetchResponse, records Records[P], c *sessio
 		s.await(c, next)
 		return 0
 	}
+
 	tags := s.add(out, c, size)
-	tags.Covers, tags.Erased = wire.OffsetRange{From: int64(from), Next: int64(next)}, erasedTag(c.p)
+	tags.Covers = wire.OffsetRange{From: int64(from), Next: int64(next)}
+	tags.Erased = erasedTag(c.p)
 	c.filled = s.fills
-	if c.progress.Sent(next, size); c.progress.Paused() {
+
+	c.progress.Sent(next, size)
+	if c.progress.Paused() {
 		s.pause(c)
 	} else {
 		s.await(c, next)
@@ -297,7 +329,8 @@ func (s *Session[P]) AddHighWatermarks(out *wire.FetchResponse) {
 // highWatermarkIn returns p's high watermark if this broker still leads it in epoch, and otherwise NoOffset. A later
 // epoch's high watermark says nothing about the log of a follower that is still in this one.
 func highWatermarkIn[P Source](p P, epoch batch.Epoch) batch.Offset {
-	high := p.HighWatermark() // before the role, which may change meanwhile
+	// Read the high watermark before the role. If the role is still the same afterwards, the value is from its epoch.
+	high := p.HighWatermark()
 	if r := p.Role(); !r.Leads() || r.Epoch != epoch {
 		return batch.NoOffset
 	}

@@ -52,7 +52,7 @@ func (c *Core) throttleOf(r *replica) (int64, *Throttle) {
 	if rate := c.Rate(r.id); rate >= 0 {
 		return rate, &c.throttle
 	}
-	if c.MoveRate == nil || r.backlog > 0 && r.log.EndOffset() >= r.backlog {
+	if c.MoveRate == nil || (r.backlog > 0 && r.log.EndOffset() >= r.backlog) {
 		return -1, nil
 	}
 	return c.MoveRate(r.id), &c.moves
@@ -68,7 +68,8 @@ func (c *Core) maxBytes(r *replica) int {
 	case r.full:
 		return -1
 	case r.Blank():
-		return 1 // one batch shows that there are records, and is fetched again
+		// A blank replica drops its first response to begin its initial sync, so one batch is enough.
+		return 1
 	case c.rate(r) >= 0:
 		return int(min(int64(c.PartitionBytes), max(throttledBytes, c.rate(r)/100)))
 	}

@@ -28,7 +28,8 @@ func (m *Manager) checkRoom(ctx context.Context, of *meta.Topic, partitions, fac
 	i := m.store.Image()
 	placed := assigned(i, of.Partitions, assignments)
 	if b, clustered := m.backend.(*clusterBackend); clustered && assignments == nil {
-		if placed, err = b.place(i, of, partitions, factor); err != nil {
+		placed, err = b.place(i, of, partitions, factor)
+		if err != nil {
 			return err
 		}
 	}

@@ -14,12 +14,14 @@ import (
 
 // Catalog holds the visible topics. It is safe for concurrent use.
 type Catalog struct {
-	// the catalog lock, held to change the view or settings; a channel, so that waiting can be canceled
+	// token is the catalog lock, which is held to change the view or settings. It is a channel, so that a wait for it
+	// can be canceled.
 	token  chan struct{}
 	view   atomic.Pointer[view]         // replaced under the catalog lock
-	sorted atomic.Pointer[sortedTopics] // of any recent view
+	sorted atomic.Pointer[sortedTopics] // the last result of All, which may be for an older view
 
-	// whether topics follow a cluster's metadata asynchronously; on a standalone broker they change together with it
+	// clustered says that the topics follow a cluster's metadata asynchronously. On a standalone broker they change
+	// together with the metadata.
 	clustered bool
 	progress  progress
 	Changes   Changes
@@ -129,10 +131,14 @@ func (c *Catalog) All() []*Topic {
 	if now == last.of {
 		return last.all
 	}
+
+	// Merge the changed topics into the last result. rest is the part of it that is not copied yet.
 	all, rest := make([]*Topic, 0, now.Len()), last.all
 	for _, name := range slices.Sorted(immutable.Changed(last.of, now)) {
 		at, found := slices.BinarySearchFunc(rest, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
-		if all, rest = append(all, rest[:at]...), rest[at:]; found {
+		all = append(all, rest[:at]...)
+		rest = rest[at:]
+		if found {
 			rest = rest[1:]
 		}
 		if t := now.Get(name); t != nil {

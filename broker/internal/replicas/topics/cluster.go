@@ -54,8 +54,11 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 			store: s, log: log, states: statelog.New(log), verdicts: reconcile.Verdicts{}},
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
+
 	k.reconciler.replicas.free = k.reconciler.trigger
 	c.publish(view{})
+
+	// Remove the replicas that were reassigned while this broker was down, before apply opens any log.
 	hosted, err := s.Member().Hosted(ctx)
 	if err != nil {
 		return nil, err
@@ -66,6 +69,7 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 	if err := k.reconciler.apply(ctx, s.Image()); err != nil {
 		return nil, err
 	}
+
 	reportOrphans(e, s.Image(), log)
 	k.reconciler.start()
 	return k, nil

@@ -36,6 +36,7 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := b.catalog.awaitApplied(ctx, b.store.Image().Index()); err != nil {
 		return nil, err
 	}
@@ -74,14 +75,17 @@ func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placement) {
 }
 
 func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
-	if assignments != nil { // first, so that a failure never leaves the partitions without the pin
+	// Pin the topic first, so that a failure never leaves explicitly assigned partitions unpinned.
+	if assignments != nil {
 		if err := b.pin(ctx, old.ID); err != nil {
 			return nil, err
 		}
 	}
+
 	err := b.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placement, error) {
 		now := i.ByID.Get(old.ID)
-		if now.Replicas.Len() != old.Partitions { // the previous controller added partitions
+		// The previous controller may have added partitions that this broker has not applied yet.
+		if now.Replicas.Len() != old.Partitions {
 			return nil, fmt.Errorf("%w: topic %s now has %d", ErrPartitions, old.Name, now.Replicas.Len())
 		}
 		if assignments != nil {
@@ -92,6 +96,7 @@ func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assign
 	if err != nil {
 		return nil, err
 	}
+
 	if err := b.catalog.awaitApplied(ctx, b.store.Image().Index()); err != nil {
 		return nil, err
 	}

@@ -108,11 +108,13 @@ func (c *Configs) findTopic(name string) (*target, error) {
 	if t == nil {
 		return nil, fmt.Errorf("%w: %q", ErrNoTopic, name)
 	}
+
 	// In a cluster the catalog lags the metadata, and a change that started from it would undo the one before.
 	latest := c.store.Image().ByID.Get(t.ID)
 	if latest == nil {
 		return nil, fmt.Errorf("%w: %q", ErrNoTopic, name)
 	}
+
 	v := c.live.View()
 	return &target{
 		table: config.TopicDefs, overrides: latest.Settings, class: ErrSetting,
@@ -138,16 +140,19 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	if name == problem.AutopilotResource && c.catalog.clustered {
 		return c.findEmptied(), nil
 	}
+
+	// The name is a broker ID, or empty for the cluster-wide default.
 	v := c.live.View()
 	self := v.Int("node.id")
 	node := meta.EveryBroker
 	if name != "" {
 		n, err := strconv.Atoi(name)
-		if err != nil || n != self && c.store.Image().Registered[int32(n)] == nil {
+		if err != nil || (n != self && c.store.Image().Registered[int32(n)] == nil) {
 			return nil, fmt.Errorf("%w: broker %q; use %s, or an empty name for the cluster-wide default", ErrResource, name, c.brokers())
 		}
 		node = int32(n)
 	}
+
 	i := c.store.Image()
 	t := &target{
 		table: config.Defs, overrides: i.BrokerSettings[node], apply: applier(config.Defs, v.Value), class: ErrChange,
@@ -158,7 +163,10 @@ func (c *Configs) findBroker(name string) (*target, error) {
 			}
 			fault := cmp.Or(v.CheckBroker(own, cluster), checkDeletionGuard(i, i.BrokerSettings[node], next),
 				checkDemotion(i, i.BrokerSettings[node], next), checkConfirmedTime(c.clock.Stamp(), i.BrokerSettings[node], next))
-			for _, id := range c.brokerIDs() { // of another broker, only the dynamic settings are known
+
+			// A new default cleanup policy must suit the tiered topics on each broker that it affects. Only the dynamic
+			// settings of other brokers are known here, so this broker's configuration file stands in for theirs.
+			for _, id := range c.brokerIDs() {
 				before := v.With(i.BrokerSettings[id], i.BrokerSettings[meta.EveryBroker])
 				switch node {
 				case id:
@@ -172,6 +180,8 @@ func (c *Configs) findBroker(name string) (*target, error) {
 		set:      func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
 		describe: v.Describe,
 	}
+
+	// So far the target is right for this broker. The default and other brokers are described differently.
 	switch node {
 	case int32(self):
 	case meta.EveryBroker:
@@ -263,6 +273,8 @@ func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[st
 	})
 }
 
+// alter changes a resource's overrides to those that decide returns, and waits until this broker has applied them. It
+// starts again if they have changed concurrently.
 func (c *Configs) alter(ctx context.Context, r Resource, validateOnly bool, decide func(*target) (map[string]string, error)) error {
 	err := c.alterOne(ctx, r, validateOnly, decide)
 	for errors.Is(err, errOutdated) {
@@ -279,6 +291,7 @@ func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, d
 		return err
 	}
 	defer c.catalog.unlock()
+
 	if r == (Resource{Kind: TopicResource}) {
 		return fmt.Errorf("%w: topics have no default resource; change the broker's defaults instead", ErrChange)
 	}
@@ -293,9 +306,11 @@ func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, d
 	if fault := t.check(next); fault != "" {
 		return fmt.Errorf("%w: %s", t.class, fault)
 	}
+
 	if validateOnly {
 		return nil
 	}
+	// A client may repeat a change whose log options could not be set, so an unchanged resource retries those.
 	if maps.Equal(next, t.overrides) {
 		return c.retryOptions()
 	}
@@ -382,7 +397,8 @@ func (c *Configs) refresh(old []*Topic) error {
 	view := *c.catalog.view.Load()
 	var changed []*Topic
 	for _, o := range old {
-		now := o.Topic // in a cluster the reconciler applies changes to the topic itself
+		// In a cluster only the reconciler takes a topic's new metadata, because it must open the replicas for it.
+		now := o.Topic
 		if !c.catalog.clustered {
 			now = c.store.Image().ByID.Get(o.ID)
 		}
@@ -393,6 +409,7 @@ func (c *Configs) refresh(old []*Topic) error {
 		view = view.with(t)
 		changed = append(changed, t)
 	}
+
 	c.catalog.publish(view)
 	err := setOptions(changed)
 	if err != nil {

@@ -43,7 +43,7 @@ func checkShareChange(v *config.View, i *meta.Image, before, after config.Share)
 		return fault
 	}
 	name := after.DeadLetterTopic
-	if name == "" || name == before.DeadLetterTopic && after.CopyRecord == before.CopyRecord {
+	if name == "" || (name == before.DeadLetterTopic && after.CopyRecord == before.CopyRecord) {
 		return ""
 	}
 	fault = CheckDeadLetterTopic(v, i, name)

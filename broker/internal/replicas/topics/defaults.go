@@ -35,6 +35,8 @@ func alteredSettings(v *config.View, i *meta.Image, t *meta.Topic, changes []con
 		return nil, err
 	}
 	keepPinned(v, t.Settings, next, changes)
+
+	// A state key whose override is deleted keeps its value, as a topic default.
 	supported := hasTopicDefaults(i)
 	sets := func(name string) bool {
 		return slices.ContainsFunc(changes, func(c config.Change) bool { return c.Name == name && c.Op == config.OpSet })
@@ -46,11 +48,13 @@ func alteredSettings(v *config.View, i *meta.Image, t *meta.Topic, changes []con
 			next[meta.DefaultPrefix+key] = value
 		}
 	}
+
+	// Count a change that ends mirroring. A verified cutover sets the number of takeovers itself.
 	stored := meta.StoredSettings(next)
 	if supported {
 		stored = countCutover(v, t, stored)
 	}
-	if supported && !sets(takeoversKey) && !sets(meta.DefaultPrefix+takeoversKey) { // a verified cutover sets the count
+	if supported && !sets(takeoversKey) && !sets(meta.DefaultPrefix+takeoversKey) {
 		stored = countTakeover(v, t, stored)
 	}
 	return stored, nil
@@ -63,7 +67,7 @@ func checkSettings(v *config.View, i *meta.Image, before, next map[string]string
 		return "topic default: " + fault
 	}
 	_, counts := overrides[takeoversKey]
-	if _, old := meta.SplitSettings(before); (counts || len(defaults) > 0 && !maps.Equal(defaults, old)) && !hasTopicDefaults(i) {
+	if _, old := meta.SplitSettings(before); (counts || (len(defaults) > 0 && !maps.Equal(defaults, old))) && !hasTopicDefaults(i) {
 		return lackingTopicDefaults(i)
 	}
 	maps.Copy(defaults, overrides)

@@ -2,9 +2,8 @@
 //
 // It validates names, partition counts and settings, orders the steps of creating, changing and deleting a topic, and
 // translates topic settings into log options (settings.go) and validation rules for producers (package admit). The
-// settings of tiered storage and its check at an election are in tier.go. The
-// metadata is in package meta, replicas are in partition, and setting definitions are in config. It knows no protocol
-// message.
+// settings of tiered storage and its check at an election are in tier.go. The metadata is in package meta, replicas are
+// in partition, and setting definitions are in config. This package knows no protocol message.
 //
 // # Changes and crash recovery
 //
@@ -15,7 +14,8 @@
 //
 // # Invariants
 //
-//	T1  A topic or partition is visible only when its metadata record is durable and its logs exist.
+//	T1  A topic or partition is visible only when its metadata record is durable, and each local replica is open or
+//	    marked as offline.
 //	T2  A log is deleted only when a durable record says that its topic was deleted, to roll back a failed creation, or
 //	    as the gate of package reconcile allows. An orphan log, which no record mentions, is kept and reported: losing
 //	    metadata must not lose the data too.
@@ -26,14 +26,14 @@
 //
 // # Types
 //
-//	Manager           validates changes to topics and passes them to its backend
+//	Manager            validates changes to topics and passes them to its backend
 //	standaloneBackend  on a single broker, records a change and applies it immediately
 //	clusterBackend     in a cluster, writes a change to the metadata log and waits for the reconciler
 //	reconciler         applies each new metadata image to this broker's topics, as package reconcile decides
 //	replicaManager     opens and removes this broker's replicas, and sets their roles
 //	Configs            describes, validates and applies dynamic settings
 //	Catalog            the visible topics, for lookups and watchers
-//	Feed              the changes of all topics, for a reader that polls
+//	Feed               the changes of all topics, for a reader that polls
 //
 // # Locks
 //

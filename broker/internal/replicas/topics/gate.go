@@ -22,7 +22,8 @@ import (
 func (r *localReplica) Remove(removal reconcile.Removal) error {
 	m, to := r.m, r.topic.Replicas.At(r.index)
 	if r.p != nil && !removal.Replaced {
-		m.StopFetching(r.p, nil) // the removal ends a truncation that is waiting for disk space
+		// There is no need to wait for a truncation that is waiting for disk space, because the removal ends it.
+		m.StopFetching(r.p, nil)
 	}
 	dir, err := m.engine.Control().RemoveLog(r.name(), removal.Removal)
 	r.failed = err != nil && !errors.Is(err, engine.ErrNoLog)
@@ -94,8 +95,10 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 	event, reason := describeRemoval(removal)
 	logs := matching(r.engine.Names(), func(topic string, n int) bool { return reconcile.WasReassigned(i, hosted, r.Node, topic, n) })
 	return forEach(len(logs), maxParallel, func(n int) error {
-		if r.engine.Control().KnownCommitted(logs[n]).Unconfirmed > 0 { // only an open log knows the leader epoch of those records
-			_, _ = r.engine.OpenLog(logs[n], engine.LogOptions{Replicated: true}) // without it, the copy is at worst kept
+		// Only an open log knows the leader epoch of its unconfirmed records. If the log does not open, the worst
+		// outcome is that its copy is kept.
+		if r.engine.Control().KnownCommitted(logs[n]).Unconfirmed > 0 {
+			_, _ = r.engine.OpenLog(logs[n], engine.LogOptions{Replicated: true})
 		}
 		dir, err := r.engine.Control().RemoveLog(logs[n], removal.Removal)
 		if err != nil {
@@ -107,8 +110,9 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 	})
 }
 
-// SetAsideUnknown is for a broker that replaces its metadata log, and has no other log open. It sets logs aside for the operator,
-// and leaves the pending copies to the operator too: nothing tells any more to which topic and history they belong.
+// SetAsideUnknown sets logs aside for the operator. It is for a broker that replaces its metadata log, and has no other
+// log open. It leaves the pending copies to the operator too, because nothing records any more to which topic and
+// history they belong.
 func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why string) error {
 	for _, c := range e.Control().Copies() {
 		e.Control().SettleCopy(c.Dir, enginectl.KeptCopy)
@@ -123,10 +127,11 @@ func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why stri
 	return nil
 }
 
-// PendingCopies returns those of a cluster member, with the copies of a partition from the oldest to the newest.
+// PendingCopies returns the old copies that wait for their leaders' evidence. Those of one partition are ordered from
+// the oldest to the newest.
 func (m *Manager) PendingCopies() []reconcile.PendingCopy { return m.copies(enginectl.PendingCopy) }
 
-// UnconfirmedCopies returns the copies that wait to be reconcile.Witnessed.
+// UnconfirmedCopies returns the old copies that are deleted once reconcile.Witnessed holds for them.
 func (m *Manager) UnconfirmedCopies() []reconcile.PendingCopy {
 	return m.copies(enginectl.UnconfirmedCopy)
 }
@@ -153,7 +158,7 @@ func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
 	case evidence == reconcile.InDoubt && tiered:
 		log.Warn("keeping an old copy, because the bucket's history lacks its last records; delete it when you no longer need it",
 			"partition", c.Log, "dir", c.Dir)
-		// The replicas cannot speak for the bucket's history.
+		// The replicas cannot confirm the bucket's history, so no later evidence could delete this copy.
 		to = enginectl.KeptCopy
 	case evidence == reconcile.Missing && tiered:
 		log.Error("the bucket has lost records that an old copy on this broker has, so it is kept; "+
@@ -175,7 +180,7 @@ func (m *Manager) ExpireCopies() {
 	control := m.engine.Control()
 	for _, c := range control.Copies() {
 		retention, now := m.retentionOf(c), control.SteadyTime()
-		// The first check needs no I/O.
+		// With empty contents the check needs no I/O. Only a copy that passes it is read.
 		if !retention.Expired(c, enginectl.Contents{}, now) {
 			continue
 		}

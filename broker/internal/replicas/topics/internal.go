@@ -40,7 +40,8 @@ func withDefaults(v *config.View, t *meta.Topic) map[string]string {
 	case t.Name == TransactionsTopic:
 		minISR = v.Value("transaction.state.log.min.isr").Raw
 	case (t.Name == OffsetsTopic || Managed(v, t)) && v.Value(minISRKey).Source == config.Default:
-		minISR = "2" // unless the operator chooses otherwise, committed offsets and schemas survive the loss of a disk
+		// Unless the operator chooses otherwise, committed offsets and schemas survive the loss of a disk.
+		minISR = "2"
 	default:
 		return t.Settings
 	}
@@ -55,7 +56,7 @@ func describeSettings(v *config.View, t *meta.Topic, names []string) []config.En
 	settings := withDefaults(v, t)
 	entries := showDefaults(v.DescribeTopic(settings, names), t.Settings, names)
 	entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
-		return e.Name == takeoversKey && t.Name != SchemasTopic || e.Name == cutoversKey && !v.Topic(t.Settings, mirrorKey).On
+		return (e.Name == takeoversKey && t.Name != SchemasTopic) || (e.Name == cutoversKey && !v.Topic(t.Settings, mirrorKey).On)
 	})
 	for i, e := range entries {
 		if e.Name == minISRKey && len(settings) > len(t.Settings) {
@@ -93,7 +94,8 @@ func (m *Manager) EnsureInternal(ctx context.Context, name string) (*Topic, erro
 	t, err := m.Create(ctx, Spec{Name: name, Internal: true, Partitions: v.Int(keys.partitions), Settings: map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.Value(keys.segmentBytes).Raw,
 	}})
-	if other := m.Topic(name); other != nil && err != nil { // a concurrent request created it
+	// The creation may have failed because a concurrent request created the topic.
+	if other := m.Topic(name); other != nil && err != nil {
 		return other, nil
 	}
 	return t, err

@@ -16,7 +16,7 @@ import (
 // Manager creates, grows and deletes topics. It is safe for concurrent use.
 type Manager struct {
 	*Catalog          // lookups
-	Configs  *Configs // of topics, brokers and groups
+	Configs  *Configs // the settings of topics, brokers and groups
 
 	engine     *engine.Engine
 	store      *meta.Store
@@ -95,12 +95,14 @@ func (m *Manager) Check(s *Spec) error {
 	if Internal(s.Name) && !s.Internal {
 		return fmt.Errorf("%w: %q is an internal topic, which the broker creates on first use", ErrName, s.Name)
 	}
+
 	if s.Partitions == 0 {
 		s.Partitions = m.live.View().Int("num.partitions")
 	}
 	if s.Partitions < 1 || s.Partitions > meta.MaxPartitions {
 		return fmt.Errorf("%w: %d; it must be from 1 to %d", ErrPartitions, s.Partitions, meta.MaxPartitions)
 	}
+
 	s.Settings = meta.StoredSettings(maps.Clone(s.Settings))
 	if fault := cmp.Or(checkSettings(m.live.View(), m.store.Image(), nil, s.Settings),
 		m.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
@@ -110,6 +112,7 @@ func (m *Manager) Check(s *Spec) error {
 	if fault := checkSchemaSettings(m.live.View(), m.store.Image(), s.Name, partitions, s.Settings); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
+
 	view := m.view.Load()
 	if view.byName.Get(s.Name) != nil {
 		return fmt.Errorf("%w: %q", ErrExists, s.Name)

@@ -33,11 +33,13 @@ func countCutover(v *config.View, t *meta.Topic, next map[string]string) map[str
 	return meta.WithDefault(next, cutoversKey, strconv.FormatInt(v.Topic(t.Settings, cutoversKey).Num+1, 10))
 }
 
-// DeleteMirror is Delete for a topic that has been a mirror topic ever since the caller read its number of cutovers. The
-// flag alone would not do, because a reversal sets it again. Errors: also ErrPolicy and ErrCutoversUncounted.
+// DeleteMirror is Delete for a topic that has been a mirror topic ever since the caller read its number of cutovers.
+// Checking mirror.enable is not enough, because reversing a mirror sets it again. Errors: those of Delete, ErrPolicy
+// and ErrCutoversUncounted.
 func (m *Manager) DeleteMirror(ctx context.Context, id meta.UUID, cutovers int64) error {
 	return m.deleteIf(ctx, id, func(t *meta.Topic) error {
-		if !hasTopicDefaults(m.store.Image()) { // here, because only the controller's locked image is current
+		// This check belongs in the condition, because only the image that the controller has locked is current.
+		if !hasTopicDefaults(m.store.Image()) {
 			return ErrCutoversUncounted
 		}
 		if v := m.live.View(); !v.Topic(t.Settings, mirrorKey).On || v.Topic(t.Settings, cutoversKey).Num != cutovers {

@@ -27,14 +27,15 @@ func checkDemotion(i *meta.Image, before, after map[string]string) (fault string
 // value that does not change, so that an older broker does not lock the other settings.
 func checkDeletionGuard(i *meta.Image, before, after map[string]string) (fault string) {
 	value := after[DeleteEnable]
-	guards := strings.EqualFold(strings.TrimSpace(value), "false") // every release honours true
+	// Only false needs the check, because every release honours true.
+	guards := strings.EqualFold(strings.TrimSpace(value), "false")
 	if old := i.Lacking(meta.DeletionGuard); guards && value != before[DeleteEnable] && len(old) > 0 {
 		return fmt.Sprintf("brokers %v would ignore %s; upgrade them first", old, DeleteEnable)
 	}
 	return ""
 }
 
-// hasTopicDefaults reports whether any broker that may become the controller accepts topic defaults.
+// hasTopicDefaults reports whether every broker accepts topic defaults. Any of them may become the controller.
 func hasTopicDefaults(i *meta.Image) bool { return len(i.Lacking(meta.TopicDefaults)) == 0 }
 
 // lackingTopicDefaults says why hasTopicDefaults is false.
@@ -45,7 +46,7 @@ func lackingTopicDefaults(i *meta.Image) (fault string) {
 
 // checkShareDelivery returns why the cluster could not honour a change of how a share group's records are delivered, or "".
 func checkShareDelivery(i *meta.Image, before, after config.Share) (fault string) {
-	if old := i.Lacking(meta.ShareDelivery); len(old) > 0 && (after.Ordered && !before.Ordered || after.MaxRecords > 0 && before.MaxRecords == 0) {
+	if old := i.Lacking(meta.ShareDelivery); len(old) > 0 && ((after.Ordered && !before.Ordered) || (after.MaxRecords > 0 && before.MaxRecords == 0)) {
 		return fmt.Sprintf("brokers %v would ignore share.delivery.order and share.fetch.max.records; upgrade them first", old)
 	}
 	return ""
@@ -59,5 +60,6 @@ func checkRegistry(i *meta.Image) (fault string) {
 	return ""
 }
 
-// sendsErased reports whether a leader tells what compaction has removed. One release added that and the capability.
+// sendsErased reports whether a leader tells its followers what compaction has removed. That has no capability of its
+// own, but came in the same release as replica verification.
 func sendsErased(leader *meta.Broker) bool { return leader.Has(meta.ReplicaVerification) }

@@ -31,7 +31,8 @@ func forEach(n, limit int, f func(i int) error) error {
 	g.SetLimit(limit)
 	for i := 0; i < n && failed.Err() == nil; i++ {
 		g.Go(func() error {
-			if failed.Err() != nil { // while Go waited for a free slot
+			// Another call may have failed while g.Go waited for a free slot.
+			if failed.Err() != nil {
 				return nil
 			}
 			return f(i)

@@ -33,7 +33,8 @@ func relaxed(v *config.View, t *meta.Topic) bool {
 func Redundancy(v *config.View, i *meta.Image) decisions.Redundancy {
 	rules := decisions.Policy{MinISR: func(t *meta.Topic) int { return MinISR(v, t) }}
 	return rules.Redundancy(i, func(t *meta.Topic) int {
-		if InternalReplicationFactor(v, t) > 0 { // it grows by itself
+		// The controller raises the replication factor of an internal topic by itself.
+		if InternalReplicationFactor(v, t) > 0 {
 			return 0
 		}
 		return v.Int("default.replication.factor")

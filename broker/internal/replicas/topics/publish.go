@@ -47,11 +47,13 @@ type publishBatcher struct {
 	waiting []*pendingTopic
 }
 
-// publish returns once the topic is visible. Errors: the disk's.
+// publish returns once the topic is visible. The first caller to get the catalog lock publishes all topics that are
+// waiting by then. Errors: the disk's.
 func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
 	b.mu.Lock()
 	b.waiting = append(b.waiting, p)
 	b.mu.Unlock()
+
 	<-r.catalog.token
 	defer r.catalog.unlock()
 	if p.published {
@@ -61,13 +63,18 @@ func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
 	all := b.waiting
 	b.waiting = nil
 	b.mu.Unlock()
+
 	view := *r.catalog.view.Load()
 	for _, p := range all {
-		next := newTopic(r.live.View(), r.store.Image(), p.Topic, p.slots) // the settings may have changed since
-		if p.published, p.err = true, setOptions([]*Topic{p.needingOptions(next, view)}); p.err == nil {
+		// Build the topic again, because the settings may have changed since its replicas were opened.
+		next := newTopic(r.live.View(), r.store.Image(), p.Topic, p.slots)
+		p.published = true
+		p.err = setOptions([]*Topic{p.needingOptions(next, view)})
+		if p.err == nil {
 			view = view.with(next)
 		}
 	}
+
 	r.catalog.publish(view)
 	for _, p := range all {
 		if p.err == nil {
@@ -100,7 +107,7 @@ func (p *pendingTopic) notify(c *Catalog, next *Topic) {
 		c.notify(Event{Kind: Changed, Topic: next})
 	}
 	for k, n := range p.affected {
-		if p.roleChanged[k] || !p.whole && (p.slots[n].p != nil || p.slots[n].err != nil) {
+		if p.roleChanged[k] || (!p.whole && (p.slots[n].p != nil || p.slots[n].err != nil)) {
 			c.notify(Event{Kind: RoleChanged, Topic: next, Partition: int32(n)})
 		}
 	}

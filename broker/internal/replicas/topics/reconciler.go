@@ -38,7 +38,9 @@ type reconciler struct {
 	batcher  publishBatcher
 	restarts reconcile.Restarts // used only by apply
 
-	staleRoles bool // broker settings have changed, so the min ISR of any partition may have; used only by apply
+	// staleRoles says that broker settings have changed, which may change the min ISR of any partition. Only apply uses
+	// it.
+	staleRoles bool
 }
 
 // tickInterval is how often the reconciler ticks leaders and retries partitions that failed to open.
@@ -65,11 +67,13 @@ func (r *reconciler) run() {
 	defer cancel()
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-r.wake:
 		case now := <-ticker.C:
 			r.tick(now)
+			// A tick applies the image only if there is something to retry. Offline replicas may be in any topic.
 			if r.catalog.Offline() > 0 {
 				r.applied = nil
 			} else if !r.behind() && !r.configs.optionsPending.Load() {
@@ -78,9 +82,12 @@ func (r *reconciler) run() {
 		case <-r.ctx.Done():
 			return
 		}
+
+		// A broker may have become eligible for the ISR, so the leaders check now instead of at the next tick.
 		if len(r.wake) == 0 && !r.store.Image().BrokersUnchanged(r.applied) {
-			r.tick(time.Now()) // a broker may have become eligible for the ISR
+			r.tick(time.Now())
 		}
+
 		hint := time.AfterFunc(slowApply, func() {
 			r.log.Warn("applying cluster metadata is slow; partitions newly led by this broker are unavailable until it completes",
 				"for", slowApply)
@@ -134,17 +141,20 @@ func tickerOf(i *meta.Image, now time.Time) func(*partition.Partition, meta.Repl
 
 // apply brings the local topics in line with an image.
 func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
+	// r.applied stays nil unless this call succeeds, so that the next call checks every topic after a failure.
 	before := r.applied
 	r.applied = nil
 	if err := r.applySettings(ctx); err != nil {
 		return err
 	}
+	// A condemned replica and a new min ISR do not show in the difference between two images.
 	if r.replicas.condemned.Swap(false) || r.staleRoles {
 		before = nil
 	}
 	if r.restarts.Observe(i) {
 		r.engine.Control().MarkUnconfirmed()
 	}
+
 	changed, err := reconcile.Image(ctx, r, r.store.Member(), r.replicas.Node, before, i)
 	if err != nil {
 		return err
@@ -152,6 +162,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 	if err := forEach(len(changed), maxParallel, func(n int) error { return r.applyTopic(before, i, changed[n]) }); err != nil {
 		return err
 	}
+
 	r.staleRoles = false
 	if !slices.ContainsFunc(changed, func(t *meta.Topic) bool { return r.catalog.ByID(t.ID).needsRetry() }) {
 		r.applied = i
@@ -168,10 +179,12 @@ func (r *reconciler) applySettings(ctx context.Context) error {
 	defer r.catalog.unlock()
 	now := r.store.Image().BrokerSettings
 	if maps.EqualFunc(now, r.settings, maps.Equal) {
-		_ = r.configs.retryOptions() // if it fails again, that must not block the image
+		// If the retry fails, that must not block the image.
+		_ = r.configs.retryOptions()
 		return nil
 	}
-	r.settings, r.staleRoles = now, true
+	r.settings = now
+	r.staleRoles = true
 	r.configs.setLive()
 	return r.configs.refresh(r.catalog.All())
 }
@@ -199,6 +212,7 @@ func (r *reconciler) CloseDeleted(ctx context.Context, before, i *meta.Image) er
 		return err
 	}
 	defer r.catalog.unlock()
+
 	view := *r.catalog.view.Load()
 	var deleted []*Topic
 	for id := range reconcile.ChangedOr(view.byID.Keys(), before, i) {
@@ -210,6 +224,7 @@ func (r *reconciler) CloseDeleted(ctx context.Context, before, i *meta.Image) er
 	if len(deleted) == 0 {
 		return nil
 	}
+
 	r.catalog.publish(view)
 	for _, t := range deleted {
 		for _, s := range t.slots {
@@ -233,12 +248,14 @@ func (r *reconciler) applyTopic(before, i *meta.Image, t *meta.Topic) error {
 	p.whole = before == nil || p.old == nil || p.old.Partitions != t.Partitions
 	p.affected = p.affectedSince(before, r.live.View())
 	p.roleChanged = make([]bool, len(p.affected))
+
 	next, tick := newTopic(r.live.View(), r.store.Image(), t, p.slots), tickerOf(r.store.Image(), time.Now())
 	err := forEach(len(p.affected), parallelism(&next.options), func(k int) (err error) {
 		n := p.affected[k]
 		p.slots[n], p.roleChanged[k], err = r.replicas.apply(i, next, n, p.slots[n])
 		if s := p.slots[n]; !p.whole && err == nil && s.p != nil && s.err == nil {
-			tick(s.p, t.Replicas.At(n)) // the ISR may be due for its next change
+			// The ISR may be due for its next change, which should not wait for the next tick.
+			tick(s.p, t.Replicas.At(n))
 		}
 		return err
 	})

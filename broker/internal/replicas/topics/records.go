@@ -36,12 +36,14 @@ func (m *Manager) DeleteRecords(ctx context.Context, topic string, partition int
 		return -1, ErrManaged
 	case err != nil:
 		return -1, err
-	case !t.deletable && !t.Mirror: // a mirror topic follows the log start offset of its source
+	case !t.deletable && !t.Mirror:
+		// A compacted mirror topic is exempt, because it follows the log start offset of its source.
 		return -1, fmt.Errorf("%w: cannot delete records of a compacted topic unless its cleanup.policy includes delete", ErrPolicy)
 	}
 	if !p.Role().Leads() {
 		return -1, fmt.Errorf("%w: %s-%d", partitions.ErrNotLeader, topic, partition)
 	}
+
 	high := p.HighWatermark()
 	to := high
 	if before != ToHighWatermark {
@@ -50,6 +52,7 @@ func (m *Manager) DeleteRecords(ctx context.Context, topic string, partition int
 	if before < ToHighWatermark || to > high {
 		return -1, fmt.Errorf("%w: %d; the high watermark is %d", ErrOffset, before, high)
 	}
+
 	if t.Tier.Enabled {
 		return m.deleteTiered(ctx, meta.TierKey{Topic: t.ID, Partition: partition}, p, to)
 	}

@@ -52,9 +52,11 @@ func (r *replicaManager) logOffline(name string, replicated bool, was, now error
 	repeats := func(shortage error) bool { return errors.Is(was, shortage) && errors.Is(now, shortage) }
 	switch _, refills := now.(*partition.Refill); {
 	case refills, repeats(engine.ErrResourceExhausted), repeats(engine.ErrNoRoomForCopy), was != nil && now != nil && was.Error() == now.Error():
+		// The cause has been logged already.
 	case errors.Is(now, engine.ErrNoRoomForCopy):
 		r.log.Error("replica must start over, and waits for disk space; free some, or reassign the partition", "partition", name, "err", now)
-	case replicated && errors.Is(now, engine.ErrCorrupt): // the engine's advice is for the only copy
+	case replicated && errors.Is(now, engine.ErrCorrupt):
+		// The advice in the engine's error is for a partition without other replicas.
 		r.log.Error("replica is offline until the broker has copied it from the leader; follow the advice in err only if no other "+
 			"replica is intact", "partition", name, "err", now)
 	default:
@@ -95,8 +97,10 @@ func (r *localReplica) Open(role partition.Role) error {
 		m.condemned.Store(true)
 		m.free()
 	}}
+
 	p, err := partition.OpenAs(m.engine, r.name(), role, o, peers)
-	if r.failed = err != nil; r.failed {
+	r.failed = err != nil
+	if r.failed {
 		return err
 	}
 	r.p = p
@@ -126,7 +130,8 @@ func logState(p *partition.Partition) reconcile.LogState {
 
 func (r *localReplica) PrepareToLead() error {
 	err := alignWithTier(r.m.engine, r.p, r.image, r.topic, r.index, r.err, r.m.log)
-	if r.failed = err != nil; !r.failed {
+	r.failed = err != nil
+	if !r.failed {
 		holdTxns(r.p, r.image, r.topic, r.index, r.m.log)
 	}
 	return err

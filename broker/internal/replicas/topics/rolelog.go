@@ -23,6 +23,8 @@ func (r *replicaManager) logRole(p *partition.Partition, was, now *partition.Rol
 		r.states.Change(message, name, "", "epoch", now.Epoch, "old_epoch", was.Epoch, "leader", now.Leader, "old_leader", was.Leader,
 			"isr", now.ISR, "high_watermark", p.HighWatermark(), "end_offset", p.Log().EndOffset(), "state", logState(p).State())
 	}
+
+	// A replica that has just been opened has no earlier ISR to compare with.
 	if !now.Leads() || was.Epoch < 0 {
 		return
 	}
@@ -43,6 +45,7 @@ func (r *replicaManager) logRole(p *partition.Partition, was, now *partition.Rol
 			joined = append(joined, fmt.Sprintf("broker %d caught up", b))
 		}
 	}
+
 	change := func(message string, reasons []string) {
 		if len(reasons) > 0 {
 			r.states.Change(message, name, strings.Join(reasons, ", "), "epoch", now.Epoch, "old_isr", was.ISR, "isr",

@@ -105,7 +105,8 @@ func (m *Manager) EnsureSchemas(ctx context.Context) (*Topic, error) {
 	t, err := m.Create(ctx, Spec{Name: SchemasTopic, Internal: true, Partitions: 1, Settings: map[string]string{
 		managed: "true", "cleanup.policy": "compact", "segment.bytes": "104857600",
 	}})
-	if other := m.Topic(SchemasTopic); other != nil { // also if a concurrent request created it
+	// The topic also exists if the creation failed because a concurrent request created it.
+	if other := m.Topic(SchemasTopic); other != nil {
 		return other, nil
 	}
 	return t, err

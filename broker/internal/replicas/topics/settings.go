@@ -30,26 +30,33 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		Preallocate:        v.Topic(set, "preallocate").On,
 		Reserve:            internal,
 	}
-	if o.Compact = slices.Contains(policy, "compact"); o.Compact {
+
+	o.Compact = slices.Contains(policy, "compact")
+	if o.Compact {
 		o.MinDirtyRatio = max(v.Topic(set, "min.cleanable.dirty.ratio").Real, 1e-9) // the engine reads 0 as its default
 		o.MinCompactionLag = config.Millis(num("min.compaction.lag.ms"))
 		o.MaxCompactionLag = limit(num("max.compaction.lag.ms"))
 		if lag := o.MaxCompactionLag; lag > 0 && (o.SegmentAge == 0 || lag < o.SegmentAge) {
-			o.SegmentAge = lag // only rolled segments are compacted (KIP-354)
+			// Only rolled segments are compacted, so a segment must roll within the lag (KIP-354).
+			o.SegmentAge = lag
 		}
 		o.DeleteRetention = config.Millis(max(num("delete.retention.ms"), 1))
 	}
+
 	if internal {
 		o.MaxBatchBytes = max(o.MaxBatchBytes, minInternalBatch)
 		return o
 	}
-	if v.Topic(set, DeadLetterEnable).On { // package api holds producers to max.message.bytes
+
+	// The headroom is only for the broker's own batches. Package api limits producers to max.message.bytes.
+	if v.Topic(set, DeadLetterEnable).On {
 		o.MaxBatchBytes += DeadLetterHeadroom
 	}
 	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
 	if n := num("flush.messages"); o.Durability != engine.Fsync && n < math.MaxInt64 {
 		o.FlushRecords = n
 	}
+
 	// A mirror topic follows the log start offset of its source. Its segments end elsewhere, so the same retention could
 	// delete records that the source still serves.
 	if slices.Contains(policy, "delete") && !v.Topic(set, mirrorKey).On {

@@ -45,6 +45,7 @@ func (b *standaloneBackend) load(ctx context.Context) error {
 		}
 		b.log.Info("completed an interrupted topic deletion", "topic", t.Name, "id", t.ID)
 	}
+
 	all := slices.Collect(b.store.Image().Topics.Values())
 	opened := make([]*Topic, len(all))
 	if err := forEach(len(all), maxParallel, func(i int) (err error) { opened[i], err = b.open(all[i], nil); return err }); err != nil {
@@ -77,7 +78,8 @@ func (b *standaloneBackend) open(t *meta.Topic, open []slot) (*Topic, error) {
 func (b *standaloneBackend) openSlot(t *Topic, i int) (slot, error) {
 	name := logName(t.Name, i)
 	o := t.options
-	o.Earlier = b.catalog.view.Load() == nil // during startup
+	// The catalog has no view until startup has opened all logs.
+	o.Earlier = b.catalog.view.Load() == nil
 	p, err := b.openAligned(t, i, o)
 	if errors.Is(err, reconcile.ErrBehindBucket) {
 		if err := b.removeBehindBucket(p); err != nil {
@@ -86,6 +88,7 @@ func (b *standaloneBackend) openSlot(t *Topic, i int) (slot, error) {
 		}
 		p, err = b.openAligned(t, i, t.options)
 	}
+
 	if refill, ok := err.(*partition.Refill); ok {
 		return slot{p: p, err: refill}, nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// Logs describes local replicas for an election. It omits those that have not taken their role in the term's leader
+// Logs describes local replicas for an election. It omits those that have not taken their role in the requested leader
 // epoch, since their logs may still change.
 func (c *Catalog) Logs(all []decisions.Leadership) map[decisions.Leadership]decisions.Log {
 	logs := make(map[decisions.Leadership]decisions.Log, len(all))

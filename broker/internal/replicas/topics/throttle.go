@@ -20,15 +20,16 @@ func ThrottleRate(v *config.View, t *meta.Topic, node, partition int32) int64 {
 
 const throttledRateKey = "follower.replication.throttled.rate"
 
-// CopyRate returns verify.Options.CopyRate. A throttle is often set only on the broker that receives a replica. If that has
-// no dynamic one, this broker's counts.
+// CopyRate returns verify.Options.CopyRate. A throttle is often set only on the broker that receives a replica, so that
+// broker's dynamic rate comes first. If it has none, this broker's rate applies.
 func CopyRate(live *config.Live) func(*meta.Image, int32, decisions.Partition) int64 {
 	return func(i *meta.Image, node int32, p decisions.Partition) int64 {
 		rate, err := strconv.ParseInt(strings.TrimSpace(i.BrokerSettings[node][throttledRateKey]), 10, 64)
 		if err != nil {
 			rate = live.View().Long(throttledRateKey)
 		}
-		if rate = listedRate(rate, i.ByID.Get(p.Topic), node, p.Index); rate >= 0 {
+		rate = listedRate(rate, i.ByID.Get(p.Topic), node, p.Index)
+		if rate >= 0 {
 			return rate
 		}
 		return ElectionPolicy(live).MoveRate(i, node, p)
@@ -42,7 +43,8 @@ func listedRate(rate int64, t *meta.Topic, node, partition int32) int64 {
 	}
 	one := fmt.Sprintf("%d:%d", partition, node)
 	for item := range strings.SplitSeq(t.Settings["follower.replication.throttled.replicas"], ",") {
-		if item = strings.TrimSpace(item); item == one || item == "*" {
+		item = strings.TrimSpace(item)
+		if item == one || item == "*" {
 			return rate
 		}
 	}

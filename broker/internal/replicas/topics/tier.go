@@ -36,7 +36,8 @@ type Tier struct {
 // no pointer can be committed, so the engine keeps applying the total retention.
 func tierOf(v *config.View, i *meta.Image, t *meta.Topic, o *engine.LogOptions) Tier {
 	remote := v.RemoteTopic(t.Settings)
-	if !i.Tiered() || !remote.Enabled || t.Name == TransactionsTopic { // a restore ends all transactions
+	// The transaction log is never uploaded, because a restore ends all transactions.
+	if !i.Tiered() || !remote.Enabled || t.Name == TransactionsTopic {
 		return Tier{}
 	}
 	tier := Tier{Enabled: true, CopyDisabled: remote.CopyDisabled, Compact: o.Compact, MaxCompactionLag: o.MaxCompactionLag,
@@ -83,7 +84,7 @@ func (c *Configs) checkTierChange(v *config.View, i *meta.Image, t *Topic, next 
 	return ""
 }
 
-// leaderOffsetsTimeout bounds the questions to other brokers that one change of settings asks.
+// leaderOffsetsTimeout limits how long checkTierChange waits for other brokers, in total.
 const leaderOffsetsTimeout = 5 * time.Second
 
 // LeaderOffsets returns the local start and the last stable offset of a partition's leader, which may be another broker.
@@ -148,17 +149,20 @@ func attachTier(p *partition.Partition, s *meta.Store, t *Topic, n int) {
 
 // alignWithTier restarts a new leader's log at the end of the bucket's history unless it continues that history, as
 // after an unclean election or the loss of unflushed records. So an offset never has two batches. A compacted log is
-// downloaded instead. i is the image that made this broker the leader, and was the result of the last call. Errors: a
-// *partition.Refill, reconcile.ErrBehindBucket, the engine's.
+// downloaded instead. i is the image that made this broker the leader. The argument was is the error of the previous
+// call. Errors: a *partition.Refill, reconcile.ErrBehindBucket, the engine's.
 func alignWithTier(e *engine.Engine, p *partition.Partition, i *meta.Image, t *Topic, n int, was error, log *slog.Logger) error {
 	at, ok := i.Tiers.Pointer(t.ID, int32(n))
 	if !ok || !t.Tier.Enabled {
 		return nil
 	}
+
+	// A compacted log that is behind the bucket is downloaded, at most once in each leader epoch.
 	if t.Tier.Compact {
 		epoch := decisions.LeaderEpoch(i, t.Topic, int32(n))
 		r, ok := errors.AsType[*partition.Refill](was)
-		if ok = ok && r.Epoch == epoch; ok && !r.Done() {
+		ok = ok && r.Epoch == epoch
+		if ok && !r.Done() {
 			return r
 		}
 		if behind, err := behindTier(p, at); err != nil {
@@ -168,9 +172,10 @@ func alignWithTier(e *engine.Engine, p *partition.Partition, i *meta.Image, t *T
 				"partition", p.Log().Name(), "end_offset", p.Log().EndOffset(), "remote_end_offset", at.End)
 			return partition.NewRefill(p, epoch, func() error { return copyBeforeDownload(e, p, log) })
 		}
-		// It wins, and must only reach the log start offset.
+		// The local log takes precedence over the bucket, so it only has to reach the log start offset.
 		at.End, at.LastEpoch = at.Start, batch.NoEpoch
 	}
+
 	if extends, err := p.Extends(at.End, at.LastEpoch); extends || err != nil {
 		return err
 	}
@@ -189,11 +194,12 @@ func holdTxns(p *partition.Partition, i *meta.Image, t *Topic, n int, log *slog.
 	at, _ := i.Tiers.Pointer(t.ID, int32(n))
 	epoch := decisions.LeaderEpoch(i, t.Topic, int32(n))
 	hold := t.Tier.Enabled && at.HasManifest() && !i.Tiers.Backup.Detached &&
-		(p.Start() >= at.End && decisions.LastUnclean(epoch) > at.Manifest.Epoch ||
+		((p.Start() >= at.End && decisions.LastUnclean(epoch) > at.Manifest.Epoch) ||
 			slices.ContainsFunc(p.Log().Producers(), func(s engine.ProducerState) bool {
 				return s.TxnStart != batch.NoOffset && s.TxnStart < at.End
 			}))
-	if p.HoldTxns(hold, epoch); hold {
+	p.HoldTxns(hold, epoch)
+	if hold {
 		log.Info("the new leader may lack transaction markers; transactions wait until it has read its manifest from the bucket",
 			"partition", p.Log().Name())
 	}
@@ -222,7 +228,8 @@ func (t *Topic) Refill(n int) *partition.Refill {
 
 // Refilled brings a topic's replicas online whose Refill is done. Errors: the context's.
 func (m *Manager) Refilled(ctx context.Context, id meta.UUID) error {
-	if m.reconciler != nil { // it retries offline replicas by itself
+	// In a cluster, the reconciler retries offline replicas by itself.
+	if m.reconciler != nil {
 		return nil
 	}
 	if err := m.lock(ctx); err != nil {
@@ -246,7 +253,7 @@ func (m *Manager) Refilled(ctx context.Context, id meta.UUID) error {
 // AdvanceStart commits a higher log start offset of a tiered partition, and returns when the local metadata has it.
 type AdvanceStart func(ctx context.Context, at meta.TierKey, epoch batch.Epoch, start batch.Offset) error
 
-// SetAdvanceStart gives DeleteRecords its way to tiered storage. Call it before serving.
+// SetAdvanceStart sets the function by which DeleteRecords trims a tiered partition. Call it before serving.
 func (m *Manager) SetAdvanceStart(f AdvanceStart) { m.advanceStart = f }
 
 // deleteTiered is DeleteRecords for a tiered partition. The start is in the metadata, so it need not wait for replicas.

@@ -20,7 +20,7 @@ func (c *Catalog) PrepareTransfer(ctx context.Context, all []decisions.Leadershi
 	ready := make([]bool, len(all))
 	_ = forEach(len(all), len(all), func(i int) error {
 		t, p := c.find(all[i].Partition)
-		// writes to internal topics always wait for the whole ISR
+		// An internal topic needs no pause, because its writes always wait for the whole ISR.
 		ready[i] = p != nil && (t.Internal || partition.Leader{Partition: p}.PrepareTransfer(ctx, all[i].Epoch, all[i].Until) == nil)
 		return nil
 	})
@@ -56,7 +56,8 @@ func (c *Catalog) Depose() {
 // find returns a local replica and its topic from one view, since topics may be deleted concurrently. p is nil if there
 // is none.
 func (c *Catalog) find(at decisions.Partition) (t *Topic, p *partition.Partition) {
-	if t = c.ByID(at.Topic); t != nil {
+	t = c.ByID(at.Topic)
+	if t != nil {
 		p, _ = t.Local(int(at.Index))
 	}
 	return t, p

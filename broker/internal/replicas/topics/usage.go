@@ -34,7 +34,8 @@ func (c *Catalog) DescribeReplicas(query rpc.DiskQuery, d *rpc.Disk) {
 				d.Ends = append(d.Ends, rpc.ReplicaEnd{Topic: t.ID, Index: int32(n), Offset: int64(p.Log().EndOffset())})
 			}
 			size := p.Log().SizeBytes()
-			if d.Other = max(d.Other-placement.Footprint(size), 0); query.Sizes && size > 0 {
+			d.Other = max(d.Other-placement.Footprint(size), 0)
+			if query.Sizes && size > 0 {
 				d.Sizes = append(d.Sizes, rpc.ReplicaSize{Topic: t.ID, Index: int32(n), Bytes: size})
 			}
 		}

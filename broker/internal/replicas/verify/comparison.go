@@ -13,7 +13,7 @@ import (
 type Bounds struct {
 	Start, Stable, High batch.Offset // High is read after Stable
 	Settled             bool         // High covers every record that was ever committed
-	Compact             bool         // by the topic's cleanup.policy
+	Compact             bool         // the topic's cleanup.policy includes compact
 	// StepEnd returns where a step of a plain log that starts at an offset should end. It is above that offset.
 	StepEnd func(from batch.Offset) batch.Offset
 }
@@ -37,9 +37,12 @@ type Answer struct {
 }
 
 const (
-	maxAttempts = 8 // of one step
-	maxReadings = 4 // of a range in which the replicas differ
-	maxWidening = 3 // of the range that counts as compacted, before all of it does
+	// maxAttempts is how often a step is tried before the replicas that fail are left out.
+	maxAttempts = 8
+	// maxReadings is how often a range in which the replicas differ is read.
+	maxReadings = 4
+	// maxWidening is how often the range that counts as compacted may grow before the whole log counts as compacted.
+	maxWidening = 3
 )
 
 // The reasons for which different digests prove nothing.
@@ -56,11 +59,11 @@ const (
 // is plain is treated as compacted as far as a replica shows traces of compaction. Nothing is compacted above the last stable
 // offset, so from there to the high watermark every log is compared like a plain one.
 type Comparison struct {
-	replicas  []int32      // those that still take part
+	replicas  []int32      // the replicas that still take part
 	next, end batch.Offset // what is left of this reading; end is NoOffset before the first step
-	compacted batch.Offset
-	widened   int
-	attempts  int // of this step
+	compacted batch.Offset // a plain log is treated as compacted below this offset
+	widened   int          // how often compacted has grown
+	attempts  int          // the failed attempts of this step
 
 	sums      map[int32]uint64
 	from, to  batch.Offset // the steps of this reading in which the digests differ
@@ -80,11 +83,14 @@ func (c *Comparison) Next(b Bounds, salt uint64) (Request, bool) {
 	if c.end == batch.NoOffset {
 		c.end, c.result.End = b.High, b.Stable
 	}
+
+	// Skip what the leader has deleted meanwhile. At the end of a reading, either finish or begin the next one.
 	for c.next = max(c.next, b.Start); c.next >= c.end || len(c.replicas) == 0; c.next = max(c.next, b.Start) {
 		if !c.endReading() {
 			return Request{}, false
 		}
 	}
+
 	r := Request{High: b.High, Replicas: slices.Clone(c.replicas), Final: c.attempts == maxAttempts-1, settled: b.Settled}
 	r.DigestRange = engine.DigestRange{From: c.next, To: b.Stable, Salt: salt}
 	switch {
@@ -111,7 +117,8 @@ func (c *Comparison) Observe(r Request, answers map[int32]Answer) (failures int)
 			c.drop(id)
 		case a.Failure != "":
 			failed[id] = a.Failure
-			if !r.Final { // replicas delete and tier records at different times
+			// Replicas delete and tier records at different times, so the next attempt starts where all have them.
+			if !r.Final {
 				c.next = max(c.next, a.Start)
 			}
 		}
@@ -119,22 +126,32 @@ func (c *Comparison) Observe(r Request, answers map[int32]Answer) (failures int)
 	if len(failed) > 0 && !c.giveUp(r, failed) {
 		return c.attempts
 	}
-	differ, compacted := false, batch.Offset(0)
+
+	differ := false
+	compacted := batch.Offset(0)
 	for _, id := range c.replicas {
-		differ, compacted = differ || answers[id].Sum != answers[c.replicas[0]].Sum, max(compacted, answers[id].Compacted)
+		differ = differ || answers[id].Sum != answers[c.replicas[0]].Sum
+		compacted = max(compacted, answers[id].Compacted)
 	}
+
+	// Different digests count only if compaction cannot explain them.
 	switch {
 	case !differ:
-	case r.Unstable && compacted > r.From: // the transaction has ended since, so the next attempt is below Bounds.Stable
+	case r.Unstable && compacted > r.From:
+		// The transaction has ended since the request, so the next attempt is below Bounds.Stable.
 		if !c.giveUp(r, c.all(overtaken)) {
 			return c.attempts
 		}
 	case compacted > max(r.From, r.Compacted) && r.Compacted < r.To:
-		if c.compacted, c.widened = compacted, c.widened+1; c.widened > maxWidening {
+		// A replica has compacted more than the request allowed for. Repeat the step with the wider range.
+		c.compacted = compacted
+		c.widened++
+		if c.widened > maxWidening {
 			c.compacted = math.MaxInt64
 		}
 		return 0
-	case r.HasTable() && !r.settled: // a replica may have copied a log that was compacted beyond the leader's offset
+	case r.HasTable() && !r.settled:
+		// A replica may have copied a log that was compacted beyond the new leader's high watermark.
 		if !c.giveUp(r, c.all(unsettled)) {
 			return c.attempts
 		}
@@ -144,16 +161,19 @@ func (c *Comparison) Observe(r Request, answers map[int32]Answer) (failures int)
 		}
 		c.to = r.To
 	}
+
 	for _, id := range c.replicas {
 		c.sums[id] += answers[id].Sum
 	}
-	c.next, c.attempts = r.To, 0
+	c.next = r.To
+	c.attempts = 0
 	return 0
 }
 
 // giveUp counts a failed attempt. After the final one it leaves out the replicas that failed, and returns true.
 func (c *Comparison) giveUp(r Request, failed map[int32]string) bool {
-	if c.attempts++; r.Final {
+	c.attempts++
+	if r.Final {
 		c.leaveOut(failed)
 	}
 	return r.Final
@@ -182,15 +202,22 @@ func (c *Comparison) all(failure string) map[int32]string {
 // endReading completes the Result, or returns true and begins to read a difference again (V2).
 func (c *Comparison) endReading() (again bool) {
 	groups := c.groups()
-	if c.readings++; len(groups) <= 1 || slices.EqualFunc(groups, c.suspected, slices.Equal) {
-		c.result.Groups, c.result.From, c.result.To = groups, c.from, c.to
+	c.readings++
+	if len(groups) <= 1 || slices.EqualFunc(groups, c.suspected, slices.Equal) {
+		c.result.Groups = groups
+		c.result.From = c.from
+		c.result.To = c.to
 		return false
 	}
 	if c.readings == maxReadings {
 		c.leaveOut(c.all(changing))
 		return false
 	}
-	c.suspected, c.next, c.end, c.from, c.to = groups, c.from, c.to, 0, 0
+
+	// The next reading covers only the range that differed.
+	c.suspected = groups
+	c.next, c.end = c.from, c.to
+	c.from, c.to = 0, 0
 	clear(c.sums)
 	return true
 }
@@ -200,7 +227,8 @@ func (c *Comparison) groups() (groups [][]int32) {
 	for _, id := range c.replicas {
 		i := slices.IndexFunc(groups, func(g []int32) bool { return c.sums[g[0]] == c.sums[id] })
 		if i < 0 {
-			i, groups = len(groups), append(groups, nil)
+			i = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], id)
 	}

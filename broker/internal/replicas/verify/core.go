@@ -22,7 +22,7 @@ type Core struct {
 	interval time.Duration
 	began    time.Time
 
-	image     *meta.Image // that the tasks reflect
+	image     *meta.Image // the image that the tasks reflect
 	tasks     byPartition[*task]
 	findings  byPartition[*finding]
 	inquiries map[string]*inquiry               // by the directories of the local pending copies
@@ -65,6 +65,8 @@ func (c *Core) Follow(now time.Time, i *meta.Image) (awaited bool) {
 	for id := range reconcile.ChangedOr(i.ByID.Keys(), before, i) {
 		awaited = c.followTopic(now, id, before) || awaited
 	}
+
+	// A broker that has registered again changes the members of a task without changing its partition.
 	if before != nil && !maps.Equal(before.Registered, i.Registered) {
 		for id := range c.tasks {
 			awaited = c.followTopic(now, id, nil) || awaited
@@ -84,19 +86,23 @@ func (c *Core) followTopic(now time.Time, id meta.UUID, before *meta.Image) (awa
 		delete(c.findings, id)
 		return false
 	}
+
 	for n := range topic.ChangedPartitions(before) {
 		p, at := decisions.Partition{Topic: id, Index: int32(n)}, topic.Replicas.At(n)
 		if !slices.Contains(at.Brokers, c.node) {
 			delete(c.findings[id], p.Index)
 		}
+
+		// Only the leader has a task. A partition with a single replica gets one only when Confirm needs it.
 		t := c.tasks.get(p)
-		if at.Leader != c.node || (t == nil && len(at.Brokers) < 2) { // Confirm adds the task of a single replica
+		if at.Leader != c.node || (t == nil && len(at.Brokers) < 2) {
 			if t != nil {
 				t.abandon()
 				delete(c.tasks[id], p.Index)
 			}
 			continue
 		}
+
 		if t == nil {
 			t = &task{partition: p, interval: c.interval}
 			c.tasks.put(p, t)
@@ -108,7 +114,8 @@ func (c *Core) followTopic(now time.Time, id meta.UUID, before *meta.Image) (awa
 	return awaited
 }
 
-// Claim returns the runs of one kind whose steps are due, and how long to wait after those.
+// Claim returns the runs whose steps are due, and how long to wait after those steps. awaited selects the runs that a
+// reassignment, an inquiry or the admin client waits for, instead of those in the background.
 func (c *Core) Claim(now time.Time, awaited bool) (due []*Run, wait time.Duration) {
 	wait = tickInterval
 	for _, t := range c.tasks.all {
@@ -145,7 +152,7 @@ type Finished struct {
 	Resolved   bool // an earlier one has ended
 
 	Reassigning bool // a reassignment has waited for the result
-	Vouches     bool // it may complete
+	Vouches     bool // that reassignment may complete
 }
 
 // Finish records the result of a run that the Core Wants. compact is the topic's policy.
@@ -154,9 +161,11 @@ func (c *Core) Finish(now time.Time, r *Run, compact bool) (f Finished) {
 	differed := t.differs
 	o, news := t.finish(now, r.Result(), compact)
 	f = Finished{News: news, Resolved: differed && !t.differs, Reassigning: !t.reassigning.IsZero(), Vouches: t.vouches()}
-	if f.Vouches && r.awaited { // the background may skip what has agreed before
+	// Only an awaited run is a proof. A run in the background may skip the records that have agreed before.
+	if f.Vouches && r.awaited {
 		t.proof, t.proved = o, now
 	}
+
 	f.Result, f.Detail = o.Describe(o.at)
 	c.results[f.Result]++
 	if old := c.findings.get(t.partition); o.Differs() {
@@ -178,8 +187,9 @@ func (c *Core) Vouched() (all rpc.Verifications) {
 	return all
 }
 
-// redeem returns when a ticket was issued. It replaces one that is empty or from before a restart. Tickets count from
-// the wall clock at the start, but by the monotonic clock.
+// redeem returns the time at which a ticket was issued. If the ticket is empty or from before a restart, it issues a
+// new one. A ticket is the wall-clock time at which the Core began plus the monotonic time since, so that setting the
+// clock does not affect it.
 func (c *Core) redeem(ticket string, now time.Time) (next string, since time.Time) {
 	n, err := strconv.ParseInt(ticket, 10, 64)
 	if age := time.Duration(n - c.began.UnixNano()); err == nil && age >= 0 && age <= now.Sub(c.began) {

@@ -53,6 +53,7 @@ func (v *Verifier) ask(ctx context.Context, r *Run, request Request) map[int32]A
 		case <-ctx.Done():
 		}
 	}()
+
 	message := rpc.DigestRequest{Topic: r.Term.Topic, Index: r.Term.Index, Epoch: r.Term.Epoch, From: request.From, To: request.To,
 		Compacted: request.Compacted, Salt: request.Salt, High: request.High, Awaited: r.awaited, Unstable: request.Unstable}
 	answers := map[int32]Answer{}
@@ -64,8 +65,10 @@ func (v *Verifier) ask(ctx context.Context, r *Run, request Request) map[int32]A
 			if id == v.o.Node {
 				d = v.digest(ctx, message, func(n int) { r.read.Add(int64(n)) })
 			} else if err := v.call(ctx, id, rpc.CallDigest, message, &d); err != nil {
-				d = rpc.Digest{Failure: "it does not respond"} // the error names addresses
+				// Clients see the failure, so it omits the error, which names addresses.
+				d = rpc.Digest{Failure: "it does not respond"}
 			}
+			// Before the final attempt, one failure makes the other digests useless.
 			if d.Failure != "" && !request.Final {
 				cancel()
 			}
@@ -74,6 +77,7 @@ func (v *Verifier) ask(ctx context.Context, r *Run, request Request) map[int32]A
 			answers[id] = Answer{engine.Digest{Sum: d.Sum, Compacted: d.Compacted}, d.Start, d.Corrupt, d.Failure}
 		})
 	}
+
 	wg.Wait()
 	return answers
 }
@@ -152,7 +156,8 @@ func (v *Verifier) caughtUp(ctx context.Context, r rpc.DigestRequest) *partition
 	}
 }
 
-// compute takes its view of the log before it waits for memory, so that compaction cannot overtake the request.
+// compute returns the digest of a local log. It takes its view of the log before it waits for memory, so that
+// compaction cannot overtake the request.
 func (v *Verifier) compute(ctx context.Context, log *engine.Log, r rpc.DigestRequest, read func(n int)) (engine.Digest, error) {
 	of := engine.DigestRange{From: r.From, To: r.To, Compacted: r.Compacted, Salt: r.Salt, Unstable: r.Unstable}
 	view, err := replicalog.Of(log).View(of, r.High)

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/internal/backoff"
 )
 
-// A broker asks the leader about each of its pending copies until it has the evidence that settles it (V7). The engine lists
+// A broker asks the leader about each of its pending copies until it has the evidence to delete or keep it (V7). The engine lists
 // those copies durably, so a restarted broker asks again.
 
 // proofLifetime is how long the comparison that has completed a reassignment also confirms the removed replicas' copies. A
@@ -43,12 +43,14 @@ func (c *Core) Inquiries(now time.Time, copies []reconcile.PendingCopy) (due []I
 	c.inquiries = map[string]*inquiry{}
 	for _, pending := range copies {
 		at, ok := c.replicas(pending.Partition)
-		// Only the oldest copy that a new replica replaces waits for it. The others might leave it no room.
+		// Only the oldest copy that a new replica replaces waits for that replica to take part in the comparison. If
+		// the others waited too, they might take the disk space that it needs.
 		absent := seen[pending.Partition] || !pending.Replaced || !slices.Contains(at.Brokers, c.node)
 		seen[pending.Partition] = seen[pending.Partition] || pending.Replaced
 		if !ok || at.Leader == meta.NoBroker || !confirms(at, membersOf(c.image, at).ids(), c.node, absent) {
 			continue
 		}
+
 		x, term := before[pending.Dir], decisions.Leadership{Partition: pending.Partition, Epoch: at.Epoch}
 		if x == nil || x.term != term || x.absent != absent {
 			x = &inquiry{term: term, absent: absent}
@@ -62,8 +64,8 @@ func (c *Core) Inquiries(now time.Time, copies []reconcile.PendingCopy) (due []I
 	return due
 }
 
-// Answered takes the leader's answer. refusal is why it has a result but no evidence, and retry is the time until the next
-// comparison then.
+// Answered takes the leader's answer to an Inquiry. If a comparison has ended without evidence, refusal says why, and
+// retry is the time until the next inquiry.
 func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e reconcile.Evidence, refusal string, retry time.Duration) {
 	x := c.inquiries[asked.Dir]
 	switch {
@@ -107,15 +109,20 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, local Witness) (a rpc.C
 	if !local.vouches(r.Epoch) || at.Leader != c.node || at.Epoch != r.Epoch {
 		return a
 	}
+
+	// A partition with a single replica has no task yet.
 	t := c.tasks.get(p)
 	if t == nil {
 		t = &task{partition: p}
 		t.update(now, at, membersOf(c.image, at), false)
 		c.tasks.put(p, t)
 	}
+
 	switch {
 	case r.Absent && t.proof != nil && now.Sub(t.proved) < proofLifetime && slices.Contains(t.proof.at.Removing, r.Broker):
+		// The comparison that has just completed this broker's removal counts, so the log is not read again.
 	case !t.answers(since):
+		// No comparison has run for this ticket yet. The broker asks again.
 		t.request(now, since)
 		return a
 	case !t.last.Confirms(t.at, r.Broker, r.Absent):
@@ -123,6 +130,8 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, local Witness) (a rpc.C
 		a.Refusal = result + ": " + detail
 		return a
 	}
+
+	// The replicas agree, so the leader's log stands for all of them.
 	a.Confirmed = true
 	switch committed := enginectl.Prefix(r.Committed); {
 	case partition.HoldsAll(local.Log, committed):

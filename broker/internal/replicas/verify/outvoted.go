@@ -37,7 +37,8 @@ func (v *Verifier) runRemedies(ctx context.Context) {
 	}
 }
 
-// remedy returns why the replica is kept, if it is, and logs that unless it is the reason that was logged.
+// remedy carries out one remedy. If the replica must be kept, it returns the reason, and logs it unless it equals
+// logged.
 func (v *Verifier) remedy(ctx context.Context, x Outvoted, logged string) (reason string) {
 	t, local := v.local(x.Partition)
 	if local == nil {
@@ -46,9 +47,12 @@ func (v *Verifier) remedy(ctx context.Context, x Outvoted, logged string) (reaso
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	log := v.o.Logger.With("partition", nameOf(t.Topic, x.Index), "majority", x.Majority)
+
+	// Condemn reserves the disk space for both copies, which must succeed before the replica leaves the ISR (V6).
 	if x.Remedy == Replace && v.o.Topics.Condemn(x.Partition, x.Verdict()) != nil {
 		x.Remedy, x.Reason = Hold, "the disk has no room for a second copy; free some space, or reassign the partition"
 	}
+
 	var err error
 	switch x.Remedy {
 	case Hold:
@@ -59,6 +63,7 @@ func (v *Verifier) remedy(ctx context.Context, x Outvoted, logged string) (reaso
 		log.Warn("this replica differs from the majority; transferring its leadership", "to", x.Majority[0])
 		before := v.o.Topics.Store().Image().ByID.Get(x.Topic)
 		err = v.o.Cluster.TransferTo(ctx, x.Majority[0], []decisions.Leadership{x.Leadership}, true)
+		// After the transfer the next remedy is due at once.
 		if v.o.Topics.Store().Image().ByID.Get(x.Topic) != before {
 			v.remedyWake.send()
 		}

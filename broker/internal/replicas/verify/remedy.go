@@ -61,8 +61,9 @@ const (
 	Replace                // it leaves the ISR, and copies the leader's log
 )
 
-// remedyFor decides by V3 and V4. The evidence lapses with the leader epoch, except for a leader that has just handed
-// over. Leaving the ISR begins a new epoch, so a replica is not replaced twice for it.
+// remedyFor decides by V3 and V4. A difference counts only in its leader epoch, except for a leader that has just
+// transferred its leadership. Leaving the ISR begins a new epoch, so a replica is not replaced twice for one
+// difference.
 func remedyFor(node int32, d rpc.Difference, at meta.Replicas, minISR int) Remedy {
 	handedOver := d.Leader == node && at.Leader != node && at.Epoch == d.Epoch+1
 	switch {
@@ -89,15 +90,17 @@ type Outvoted struct {
 	Leader               int32
 	Majority             []int32
 	Remedy               Remedy
-	Reason               string // of a Hold
+	Reason               string // set only for Hold
 }
 
-// Verdict returns that of a Replace.
+// Verdict returns the verdict for a Replace. It applies in the leader epoch that begins when the replica leaves the
+// ISR.
 func (x Outvoted) Verdict() reconcile.Verdict {
 	return reconcile.Verdict{Cause: reconcile.Outvoted, Leader: x.Leader, Epoch: x.Epoch + 1}
 }
 
-// Remedies returns what is due, and is repeated while its evidence lasts. minISR is min.insync.replicas.
+// Remedies returns the remedies that are due. It returns each again for as long as its evidence holds. minISR returns a
+// topic's min.insync.replicas.
 func (c *Core) Remedies(now time.Time, minISR func(*meta.Topic) int) (all []Outvoted) {
 	maps.DeleteFunc(c.replaced, func(_ decisions.Partition, at time.Time) bool { return now.Sub(at) >= replacementInterval })
 	for p, f := range c.findings.all {
@@ -121,7 +124,7 @@ func (c *Core) Remedies(now time.Time, minISR func(*meta.Topic) int) (all []Outv
 	return all
 }
 
-// Left takes the image that followed the request of a Replace.
+// Left records that a replica was replaced (V6), if it is out of the ISR in i, the image after its request to leave.
 func (c *Core) Left(now time.Time, x Outvoted, i *meta.Image) {
 	t := i.ByID.Get(x.Topic)
 	if t != nil && t.Replicas.At(int(x.Index)).Epoch == x.Epoch+1 && !reconcile.Electable(t.Replicas.At(int(x.Index)), c.node) {

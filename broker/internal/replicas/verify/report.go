@@ -46,7 +46,8 @@ func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s s
 	case t.answers(since):
 		s.Result, s.Detail = t.last.Describe(t.last.at)
 	default:
-		if t.request(now, since); t.run != nil && t.run.awaited {
+		t.request(now, since)
+		if t.run != nil && t.run.awaited {
 			s.ReadBytes = t.run.read.Load()
 		}
 	}
@@ -74,7 +75,7 @@ func (v *Verifier) runVouching(ctx context.Context) {
 type Stats struct {
 	Divergent []string         // the partitions that this broker leads whose replicas differ, sorted
 	Results   map[string]int64 // comparisons that this broker has led, by the results of package status
-	ReadBytes int64            // for its own and other leaders' comparisons
+	ReadBytes int64            // bytes read for this broker's and other leaders' comparisons
 }
 
 // Stats returns the zero value for a nil Verifier.

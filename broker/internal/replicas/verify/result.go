@@ -37,7 +37,7 @@ func (r Result) Majority(at meta.Replicas) []int32 {
 	return nil
 }
 
-// Vouches reports whether the other replicas may be deleted in favour of these (V5).
+// Vouches reports whether a reassignment may delete the other replicas and keep those in staying (V5).
 func (r Result) Vouches(at meta.Replicas, staying []int32) bool {
 	if r.Differs() {
 		return contains(r.Majority(at), staying)
@@ -74,6 +74,7 @@ func (r Result) Describe(at meta.Replicas) (result, detail string) {
 	for _, id := range slices.Sorted(maps.Keys(r.Failed)) {
 		details = append(details, fmt.Sprintf("broker %d was not compared: %s", id, r.Failed[id]))
 	}
+
 	absent := placement.Without(at.Brokers, slices.Concat(slices.Concat(r.Groups...), r.Corrupt, slices.Collect(maps.Keys(r.Failed)))...)
 	for _, id := range absent {
 		why := "runs an older release"
@@ -82,6 +83,7 @@ func (r Result) Describe(at meta.Replicas) (result, detail string) {
 		}
 		details = append(details, fmt.Sprintf("broker %d %s", id, why))
 	}
+
 	switch {
 	case r.Differs():
 		result = status.Differ

@@ -54,16 +54,16 @@ type task struct {
 	at       meta.Replicas
 	members  members
 	run      *Run     // in progress, or nil
-	last     *outcome // of the last awaited comparison of these members, or nil
-	proof    *outcome // that has let the last reassignment complete, or nil; it outlasts the leader epoch
+	last     *outcome // the last awaited comparison of these members, or nil
+	proof    *outcome // the comparison that let the last reassignment complete, or nil; it outlasts the leader epoch
 	proved   time.Time
 	differs  bool    // the last comparison that could tell found a difference
-	majority []int32 // of that difference, or nil
+	majority []int32 // the majority in that difference, or nil
 
-	due     time.Time    // of the next comparison in the background; zero: never
+	due     time.Time    // when the next comparison in the background starts; zero means never
 	agreed  batch.Offset // the members agree below it, so the background does not read a plain log there again
 	backoff time.Duration
-	retry   time.Time // of a reassignment's comparison
+	retry   time.Time // when the comparison for a reassignment may be repeated
 
 	requested, polled time.Time // the newest ticket of the admin client or an inquiry, and the last request
 	reassigning       time.Time // since when a reassignment waits only for a comparison; zero: none does
@@ -76,7 +76,7 @@ type Run struct {
 
 	awaited   bool
 	began     time.Time
-	notBefore time.Time     // of its next step
+	notBefore time.Time     // the earliest time of its next step
 	abandoned chan struct{} // closed when its result is no longer wanted
 	read      atomic.Int64  // bytes of the local log
 }
@@ -90,21 +90,30 @@ type outcome struct {
 
 // update applies the partition's metadata. suspect says that another leader has found a difference.
 func (t *task) update(now time.Time, at meta.Replicas, m members, suspect bool) {
+	// With a new leader epoch or other members, the earlier results no longer hold.
 	if at.Epoch != t.at.Epoch || !maps.Equal(m, t.members) {
 		t.abandon()
-		t.last, t.agreed, t.backoff, t.retry, t.due = nil, 0, 0, now, time.Time{}
+		t.last = nil
+		t.agreed = 0
+		t.backoff = 0
+		t.retry = now
+		t.due = time.Time{}
 		if suspect || t.differs {
 			t.due = now
 		} else if t.interval > 0 {
 			t.due = now.Add(min(settleTime, t.interval))
 		}
+		// A difference ends when only its majority is left.
 		t.differs = t.differs && (t.majority == nil || !contains(t.majority, m.ids()))
 	}
+
 	t.at, t.members = at, m
 	if !awaitsComparison(at) {
 		t.reassigning = time.Time{}
 	} else if t.reassigning.IsZero() {
-		t.reassigning, t.retry, t.backoff = now, now, 0
+		t.reassigning = now
+		t.retry = now
+		t.backoff = 0
 	}
 }
 
@@ -122,7 +131,8 @@ func (t *task) abandon() {
 
 // request notes that a caller waits for a comparison that begins at or after a time.
 func (t *task) request(now, since time.Time) {
-	if t.polled = now; since.After(t.requested) {
+	t.polled = now
+	if since.After(t.requested) {
 		t.requested = since
 	}
 }
@@ -130,8 +140,8 @@ func (t *task) request(now, since time.Time) {
 // answers reports whether the last awaited comparison began at or after a time.
 func (t *task) answers(since time.Time) bool { return t.last != nil && !t.last.began.Before(since) }
 
-// vouches reports whether a reassignment may complete. Replicas of an older release are taken on trust. A difference
-// without a majority still counts when one side has left the ISR.
+// vouches reports whether a reassignment may complete (V5). Replicas of an older release cannot be compared, and are
+// trusted. A difference without a majority blocks the reassignment even after one side has left the ISR.
 func (t *task) vouches() bool {
 	return !t.reassigning.IsZero() && t.answers(t.reassigning) && (!t.differs || t.majority != nil) &&
 		t.last.Vouches(t.at, placement.Without(t.members.ids(), t.at.Removing...))
@@ -140,7 +150,7 @@ func (t *task) vouches() bool {
 // claim returns the run whose next step is due, if it is of the given kind. It starts and abandons runs as needed.
 func (t *task) claim(now time.Time, awaited bool) *Run {
 	requested := now.Sub(t.polled) < requestLifetime && !t.answers(t.requested)
-	if awaited != (requested || !t.reassigning.IsZero() && !t.vouches()) {
+	if awaited != (requested || (!t.reassigning.IsZero() && !t.vouches())) {
 		return nil
 	}
 	if t.run != nil && t.run.awaited != awaited {
@@ -170,13 +180,20 @@ func (t *task) finish(now time.Time, r Result, compact bool) (o *outcome, news b
 	if t.run.awaited {
 		t.last = o
 	}
-	t.run, t.agreed, t.due = nil, 0, time.Time{}
-	if r.Differs() || r.Clean() && len(t.members) > 1 {
+	t.run = nil
+	t.agreed = 0
+	t.due = time.Time{}
+
+	// An incomplete comparison, or one of a single replica, cannot tell whether a difference remains.
+	if r.Differs() || (r.Clean() && len(t.members) > 1) {
 		t.differs, t.majority = r.Differs(), r.Majority(t.at)
 	}
+
+	// A clean result is repeated after the interval, and any other after a backoff.
 	wait := t.interval
 	if r.Clean() {
-		if t.backoff = 0; !compact {
+		t.backoff = 0
+		if !compact {
 			t.agreed = r.End
 		}
 	} else {
@@ -186,7 +203,8 @@ func (t *task) finish(now time.Time, r Result, compact bool) (o *outcome, news b
 		}
 		wait = min(wait, t.backoff)
 	}
-	if t.retry = now.Add(min(t.backoff, maxBackoff)); t.interval > 0 {
+	t.retry = now.Add(min(t.backoff, maxBackoff))
+	if t.interval > 0 {
 		t.due = now.Add(wait)
 	}
 	return o, news

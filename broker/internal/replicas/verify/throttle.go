@@ -24,7 +24,8 @@ func moveRate(i *meta.Image, p decisions.Partition, copyRate func(*meta.Image, i
 	return lowest
 }
 
-// rate returns moveRate for the newest metadata. The background has the scrubber's rate instead.
+// rate returns moveRate for the newest metadata. It does not limit a comparison in the background, which reads at the
+// scrubber's rate.
 func (v *Verifier) rate(p decisions.Partition, awaited bool) int64 {
 	if !awaited {
 		return -1

@@ -22,7 +22,7 @@ type Options struct {
 	Topics   *topics.Manager
 	Cluster  Cluster
 	Peers    Peers
-	Interval time.Duration // between a partition's comparisons in the background; 0: none
+	Interval time.Duration // the time between a partition's comparisons in the background; 0 disables them
 	MaxKeys  int           // see engine.DigestOptions; two digests may run at once
 	Logger   *slog.Logger
 
@@ -43,8 +43,10 @@ type Peers interface {
 }
 
 const (
-	tickInterval = time.Second      // between checks for work that no event announces
-	callTimeout  = 10 * time.Second // of a call that reads no log
+	// tickInterval is the time between checks for work that no event announces.
+	tickInterval = time.Second
+	// callTimeout limits a call that reads no log.
+	callTimeout = 10 * time.Second
 )
 
 // Verifier is the shell around a Core, and answers other leaders. It is safe for concurrent use.
@@ -56,13 +58,14 @@ type Verifier struct {
 	remedyWake          signal
 	vouchWake           signal
 	readBytes           atomic.Int64
-	moves               replication.Throttle // of the local reads for all reassignments
+	moves               replication.Throttle // limits the local reads for all reassignments together
 
 	mu   sync.Mutex
 	core *Core
 }
 
-// lane runs one step of a comparison at a time. There are two, so that nobody waits for the background's pace.
+// lane runs one step of a comparison at a time. There are two lanes, so that an awaited comparison never queues behind
+// a slow one in the background.
 type lane struct {
 	wake  signal
 	table chan struct{} // held while a digest of this kind has a table in memory
@@ -149,7 +152,8 @@ func (v *Verifier) runLane(ctx context.Context, awaited bool) {
 
 // local returns an open replica and its topic. p is nil if there is none.
 func (v *Verifier) local(at decisions.Partition) (t *topics.Topic, p *partition.Partition) {
-	if t = v.o.Topics.ByID(at.Topic); t != nil {
+	t = v.o.Topics.ByID(at.Topic)
+	if t != nil {
 		p, _ = t.Local(int(at.Index))
 	}
 	return t, p
@@ -162,8 +166,11 @@ func (v *Verifier) step(ctx context.Context, r *Run) {
 	if !wanted {
 		return
 	}
+
+	// If the replica is offline, or has yet to take its role or to learn the high watermark, the run backs off as after
+	// two failures.
 	topic, p := v.local(r.Term.Partition)
-	failures := 2 // the replica is offline, or has yet to take its role
+	failures := 2
 	if p != nil && p.Epoch() == r.Term.Epoch && !settling(p) {
 		size := stepBytes(v.rate(r.Term.Partition, r.awaited))
 		request, more := r.Next(boundsOf(topic, p, size), rand.Uint64())
@@ -178,7 +185,8 @@ func (v *Verifier) step(ctx context.Context, r *Run) {
 	}
 }
 
-// settling reports whether a new leader is about to learn the high watermark. A comparison would omit committed records.
+// settling reports whether a new leader is about to learn the high watermark. Until then, a comparison would omit
+// committed records.
 func settling(p *partition.Partition) bool {
 	term, _ := partition.Leader{Partition: p}.Leadership()
 	return !term.Settled() && p.Role().HasMinISR()

@@ -28,14 +28,14 @@ type Rules struct {
 	RequiresKey bool        // the topic is compacted
 	AppendTime  bool        // message.timestamp.type=LogAppendTime
 	BeforeMs    int64       // how far in the past a timestamp may be; math.MaxInt64 for no limit
-	AfterMs     int64       // how far in the future
+	AfterMs     int64       // how far in the future a timestamp may be
 	Recode      bool        // recompress batches that do not use Codec
 	Codec       batch.Codec // used only with Recode
 	Levels      codec.Levels
 	Trust       bool // do not decompress a batch merely to validate it
-	MaxBytes    int  // of a batch, compressed; also the decompressed limit if above MaxDecompressedBytes
+	MaxBytes    int  // the limit of a compressed batch; also the decompressed limit if above MaxDecompressedBytes
 
-	MaxRecordBytes int64 // of one record of a compressed batch, decompressed; 0: no limit
+	MaxRecordBytes int64 // the limit of one decompressed record of a compressed batch; 0 means none
 }
 
 // Any accepts every well-formed batch.
@@ -60,6 +60,7 @@ func (r *Rules) AdmitChecked(b batch.Batch, nowMs int64, check Check) (batch.Bat
 	case b.LogAppendTime() && r.AppendTime:
 		return nil, &Rejection{ErrTimestamp, []RecordError{{0, "a producer must not set the timestamp type to LogAppendTime"}}, 1}
 	}
+
 	newest := b.MaxTimestamp()
 	if check != nil || r.mustScan(b, nowMs) {
 		out, found, err := r.process(b, nowMs, check)
@@ -68,6 +69,7 @@ func (r *Rules) AdmitChecked(b batch.Batch, nowMs int64, check Check) (batch.Bat
 		}
 		b, newest = out, found
 	}
+
 	if r.AppendTime {
 		b.StampTime(nowMs)
 	} else {
@@ -76,10 +78,10 @@ func (r *Rules) AdmitChecked(b batch.Batch, nowMs int64, check Check) (batch.Bat
 	return b, nil
 }
 
-// mustScan reports whether the records must be scanned. A trusted producer's need not be if no rule applies to each
-// record and the header's timestamps are plausible: the first is never above the max.
+// mustScan reports whether the records must be scanned. The scan is skipped only for a compressed batch of a trusted
+// producer, if no rule applies to each record, and if the header's timestamps are plausible or will be overwritten.
 func (r *Rules) mustScan(b batch.Batch, now int64) bool {
-	if !r.Trust || b.Codec() == batch.None || r.RequiresKey || r.MaxRecordBytes > 0 || r.Recode && b.Codec() != r.Codec {
+	if !r.Trust || b.Codec() == batch.None || r.RequiresKey || r.MaxRecordBytes > 0 || (r.Recode && b.Codec() != r.Codec) {
 		return true
 	}
 	newest := b.MaxTimestamp()

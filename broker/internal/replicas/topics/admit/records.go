@@ -57,7 +57,8 @@ const keepBytes = MaxDecompressedBytes + 256<<10
 const largeCompressed = 64 << 10
 
 func (o *decompressor) free() {
-	if o.reader.Free(keepBytes); cap(o.plain) > keepBytes {
+	o.reader.Free(keepBytes)
+	if cap(o.plain) > keepBytes {
 		o.plain = nil
 	}
 	decompressors.Put(o)
@@ -70,13 +71,17 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 		newest, err = r.validate(b.Scan(nil), 0, now, check)
 		return b, newest, err
 	}
+
 	o := decompressors.Get().(*decompressor)
 	defer o.free()
 	limit := max(MaxDecompressedBytes, r.MaxBytes)
 	maxRecord := r.MaxRecordBytes
+	// As in Kafka, only max.message.bytes bounds uncompressed records.
 	if b.Codec() == batch.None {
-		maxRecord = 0 // as in Kafka, max.message.bytes alone bounds uncompressed records
+		maxRecord = 0
 	}
+
+	// Validation alone decompresses in chunks, so it needs memory only for the reader's buffer (A1).
 	if !recode && check == nil {
 		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
 			return nil, 0, classify(err)
@@ -86,17 +91,24 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 		newest, err = r.validate(b.Scan(&o.reader), maxRecord, now, nil)
 		return b, newest, err
 	}
+
+	// Recompression and a Check need the whole batch in memory.
 	defer reserve(limit).Release(int64(limit) + decoderOverhead)
 	if len(b) > largeCompressed && cap(o.plain) < keepBytes {
 		o.plain = make([]byte, 0, keepBytes)
 	}
-	if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
+	o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit)
+	if err != nil {
 		return nil, 0, classify(err)
 	}
-	plain := batch.Batch(o.plain) // its length field is wrong, but unused
-	if newest, err = r.validate(plain.Scan(nil), maxRecord, now, check); err != nil || !recode {
+
+	// The length field of this batch is wrong, but nothing reads it.
+	plain := batch.Batch(o.plain)
+	newest, err = r.validate(plain.Scan(nil), maxRecord, now, check)
+	if err != nil || !recode {
 		return b, newest, err
 	}
+
 	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(plain)/2), r.Codec, plain.Records())
 	if err != nil || len(packed) > math.MaxInt32 {
 		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(o.plain))
@@ -110,6 +122,7 @@ func (r *Rules) validate(s batch.Scanner, maxRecord, now int64, check Check) (ne
 	if check != nil {
 		s.Content = new(batch.Record)
 	}
+
 	var bad *Rejection
 	newest = noTimestamp
 	for s.Next() {
@@ -117,10 +130,12 @@ func (r *Rules) validate(s batch.Scanner, maxRecord, now int64, check Check) (ne
 			return 0, fmt.Errorf("%w: record %d has %d bytes when decompressed; max.decompressed.message.bytes is %d",
 				ErrRecord, s.Index, s.Size(), maxRecord)
 		}
+
 		newest = max(newest, s.Timestamp)
 		wrongTime := !r.AppendTime && (r.tooOld(s.Timestamp, now) || r.tooNew(s.Timestamp, now))
 		if !wrongTime && (!r.RequiresKey || s.HasKey) {
-			if check != nil && (bad == nil || bad.Total < maxRecordErrors) { // a reason costs far more than a record
+			// Explaining a failed check costs far more than scanning a record, so stop checking once the list is full.
+			if check != nil && (bad == nil || bad.Total < maxRecordErrors) {
 				if reason := check(s.Content); reason != "" {
 					var f *RecordError
 					bad, f = bad.add(ErrRecord)
@@ -129,17 +144,22 @@ func (r *Rules) validate(s batch.Scanner, maxRecord, now int64, check Check) (ne
 			}
 			continue
 		}
+
+		// The record has an invalid timestamp or lacks a key. The scan continues, to count all such records.
 		class := ErrRecord
 		if wrongTime {
 			class = ErrTimestamp
 		}
 		var f *RecordError
-		if bad, f = bad.add(class); f != nil {
-			if *f = (RecordError{s.Index, "a compacted topic requires a key"}); wrongTime {
+		bad, f = bad.add(class)
+		if f != nil {
+			*f = RecordError{s.Index, "a compacted topic requires a key"}
+			if wrongTime {
 				f.Reason = r.reason(s.Timestamp, now)
 			}
 		}
 	}
+
 	switch {
 	case s.Err() != nil:
 		return 0, classify(s.Err())
@@ -169,7 +189,8 @@ func (r *Rules) WithPlain(b batch.Batch, f func(plain batch.Batch) error) (err e
 		defer o.free()
 		limit := max(MaxDecompressedBytes, r.MaxBytes)
 		defer reserve(limit).Release(int64(limit) + decoderOverhead)
-		if o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit); err != nil {
+		o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit)
+		if err != nil {
 			return classify(err)
 		}
 		b = o.plain

@@ -35,7 +35,8 @@ func (r *Rejection) add(class error) (*Rejection, *RecordError) {
 	if class == ErrTimestamp {
 		r.Err = class
 	}
-	if r.Total++; r.Total > maxRecordErrors {
+	r.Total++
+	if r.Total > maxRecordErrors {
 		return r, nil
 	}
 	r.Records = append(r.Records, RecordError{})

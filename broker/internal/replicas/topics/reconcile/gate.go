@@ -23,8 +23,9 @@ import (
 //	G1  A removed log with records is first set aside. It is deleted only with the Evidence that those which it knows to be committed
 //	    exist elsewhere.
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
-//	    its replacement is Replacing until it has caught up. Only a new leader that is behind the bucket gives way to that.
-//	G3  A log is replaced only if the disk has room for it and for its old copy (enginectl.Engine.ReserveCopy).
+//	    its replacement is Replacing until it has caught up. The one exception in the ISR is a new leader that is behind the
+//	    bucket.
+//	G3  A log is replaced only if the disk has space for it and for its old copy (enginectl.Engine.ReserveCopy).
 //	G4  A log that may have caught up is replaced only before it fetches in a leader epoch. Otherwise the leader could add the
 //	    empty replacement to the ISR. Another replica's departure may have begun the epoch of a Verdict.
 //	G5  The copy of a log that gave way to the bucket is deleted only on the bucket's evidence. The pointer in the metadata does not
@@ -46,7 +47,7 @@ const (
 	InDoubt             // they lack only later records, which the log had before a restart
 )
 
-// Settles returns what the evidence makes of a pending copy (G1).
+// Settles returns the state that a pending copy gets with this evidence (G1).
 func (e Evidence) Settles() enginectl.CopyState {
 	switch e {
 	case Elsewhere:
@@ -65,7 +66,8 @@ type PendingCopy struct {
 	enginectl.Copy
 }
 
-// Cause is why a broker removes a log. If several apply, the first counts, which makes the old copy most valuable.
+// Cause is why a broker removes a log. If several apply, the first in this list counts. That is the one that treats the
+// old copy as most valuable.
 type Cause uint8
 
 // The causes; rules explains them.
@@ -111,14 +113,14 @@ type facts struct {
 	standing  standing
 	at        meta.Replicas
 	node      int32
-	verdict   Verdict // the one in force, or zero
+	verdict   Verdict // the verdict in force, or zero
 	newLeader bool    // it has yet to fetch in this leader epoch
 	behind    bool    // it is about to lead, and does not continue the history in the bucket
 }
 
 type rule struct {
 	reason  string
-	upTo    standing // the highest that allows the removal (G2)
+	upTo    standing // the highest standing that allows the removal (G2)
 	kept    bool     // no evidence lets the broker delete the log
 	applies func(f facts) bool
 }
@@ -161,7 +163,7 @@ var rules = [...]rule{
 // Reason completes a log line about the removal.
 func (c Cause) Reason() string { return rules[c].reason }
 
-// Removal returns how a log is removed for a cause, unless it is empty.
+// Removal returns how a log that has records is removed for this cause.
 func (c Cause) Removal() enginectl.Removal {
 	if rules[c].upTo == needed {
 		return enginectl.Removal{Copy: enginectl.TieredCopy}
@@ -186,6 +188,7 @@ func gate(f facts) (r Removal, ok bool) {
 			continue
 		}
 		r = Removal{c.Removal(), c}
+		// An empty log that is not replaced leaves no copy.
 		if f.Open && f.Start == f.End && !r.Replaced {
 			r.Copy = enginectl.NoCopy
 		}

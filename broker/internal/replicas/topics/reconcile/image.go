@@ -2,12 +2,14 @@
 // and in which order a replica stops fetching, changes its role and starts again. It has no clock, file or goroutine.
 // Package topics is its shell and states the invariants, and the simulator (broker/sim) runs it too.
 //
-//	image.go    one metadata image: deleted and new topics
-//	replica.go  one partition's assignment
-//	state.go    State: how far a replica's log can be trusted
-//	restarts.go when the records above a high watermark become unconfirmed
-//	gate.go     the rules by which a broker removes a log
-//	verdicts.go what other brokers have found about the local logs
+//	image.go          one metadata image: deleted and new topics
+//	replica.go        one partition's assignment
+//	state.go          State: how far a replica's log can be trusted
+//	restarts.go       when the records above a high watermark become unconfirmed
+//	gate.go           the rules by which a broker removes a log
+//	gate_follower.go  the rules by which a follower empties its log in place
+//	unconfirmed.go    the rules by which a broker deletes a copy of unconfirmed records
+//	verdicts.go       what other brokers have found about the local logs
 package reconcile
 
 import (
@@ -29,7 +31,7 @@ type Hosted interface {
 
 // Broker is a broker's open topics and its logs.
 type Broker interface {
-	// CloseDeleted closes the open topics that i lacks. Unless before is nil, it has all of them.
+	// CloseDeleted closes the open topics that i lacks. If before is not nil, all of those topics are in it.
 	CloseDeleted(ctx context.Context, before, i *meta.Image) error
 	// DropTopics deletes the logs of closed topics.
 	DropTopics(all []*meta.Topic) error
@@ -46,6 +48,7 @@ func Image(ctx context.Context, b Broker, h Hosted, node int32, before, i *meta.
 	if err := deleteTopics(ctx, b, h, before, i); err != nil {
 		return nil, err
 	}
+
 	hosted, err := h.Hosted(ctx)
 	if err != nil {
 		return nil, err
@@ -61,7 +64,9 @@ func Image(ctx context.Context, b Broker, h Hosted, node int32, before, i *meta.
 			newlyHosted[t.ID] = t.Name
 		}
 	}
-	return changed, h.AddHosted(ctx, newlyHosted) // before any log is created
+
+	// The topics must be recorded as hosted before the caller creates any of their logs.
+	return changed, h.AddHosted(ctx, newlyHosted)
 }
 
 // hosts reports whether a broker is a replica of any partition of a topic.
@@ -82,6 +87,7 @@ func deleteTopics(ctx context.Context, b Broker, h Hosted, before, i *meta.Image
 	if err := b.CloseDeleted(ctx, before, i); err != nil {
 		return err
 	}
+
 	hosted, err := h.Hosted(ctx)
 	if err != nil {
 		return err
@@ -90,13 +96,16 @@ func deleteTopics(ctx context.Context, b Broker, h Hosted, before, i *meta.Image
 	names := map[string]bool{}
 	for id := range ChangedOr(hosted.Keys(), before, i) {
 		if name, ok := hosted.Lookup(id); ok && i.ByID.Get(id) == nil {
-			deleted, names[name] = append(deleted, id), true
+			deleted = append(deleted, id)
+			names[name] = true
 		}
 	}
 	if len(deleted) == 0 {
 		return nil
 	}
-	if before == nil { // their partition counts are unknown
+
+	// Without an earlier image the partition counts are unknown, so the logs must be found by name.
+	if before == nil {
 		err = b.DropLogs(func(topic string, _ int) bool { return names[topic] })
 	} else {
 		topics := make([]*meta.Topic, len(deleted))
@@ -108,6 +117,8 @@ func deleteTopics(ctx context.Context, b Broker, h Hosted, before, i *meta.Image
 	if err != nil {
 		return err
 	}
+
+	// The record goes last, so that a broker that crashes before this repeats the deletion.
 	return h.RemoveHosted(ctx, deleted...)
 }
 

@@ -54,20 +54,24 @@ func Partition(r Replica, node int32, to meta.Replicas, minISR int, offline erro
 	return now, nil
 }
 
+// apply brings a replica into its new role, and then asks the gate whether its log may stay.
 func apply(r Replica, f facts, minISR int, offline error) (now Result) {
 	old, to := r.Role(), f.at
 	role := partition.Role{
 		Self: f.node, Leader: to.Leader, Epoch: to.Epoch, PartitionEpoch: to.PartitionEpoch, Replicas: to.Brokers, ISR: to.ISR,
 		MinISR: minISR,
 	}
+
 	switch {
 	case f.standing == unassigned && old == nil && offline == nil:
 		return now
 	case f.standing == unassigned:
 		return leave(r, f, role)
+
 	case to.Leader == meta.NoBroker && errors.Is(offline, engine.ErrCorrupt):
 		// It was reported offline. If it opened now, it would have no leader until this broker restarts.
 		return Result{Offline: offline}
+
 	case old == nil:
 		if err := r.Open(role); errors.Is(err, engine.ErrCorrupt) {
 			f.Corrupt, f.newLeader = true, true
@@ -76,24 +80,31 @@ func apply(r Replica, f facts, minISR int, offline error) (now Result) {
 				return startOver(r, role, removal)
 			}
 			return Result{Offline: err}
-		} else if err != nil { // it lacks a resource (T4)
+		} else if err != nil {
+			// The broker lacks a resource. Only this replica goes offline, and the shell retries it.
 			return Result{Offline: err}
 		}
-		now, f.newLeader = Result{Offline: prepareToLead(r, role), Changed: true}, true
+		now = Result{Offline: prepareToLead(r, role), Changed: true}
+		f.newLeader = true
+
 	default:
 		now.Changed = role.LeaderChanged(old)
 		f.newLeader = now.Changed || offline != nil
 		if f.newLeader {
-			if !r.StopFetching() { // no response of an older epoch may be applied after this
+			// Stop fetching before the role changes, so that no response of an older epoch is applied after it.
+			if !r.StopFetching() {
 				return Result{Offline: ErrTruncating}
 			}
-			if err := prepareToLead(r, role); err != nil { // it keeps its old role
+			// After an error the replica keeps its old role.
+			if err := prepareToLead(r, role); err != nil {
 				return Result{Offline: err}
 			}
 		}
 		r.SetRole(role)
 	}
-	f.LogState, f.verdict = r.Log(), r.Verdict()
+
+	f.LogState = r.Log()
+	f.verdict = r.Verdict()
 	if removal, ok := gate(f); ok {
 		if !r.StopFetching() {
 			return Result{Offline: ErrTruncating}
@@ -109,7 +120,8 @@ func apply(r Replica, f facts, minISR int, offline error) (now Result) {
 // leave removes a replica that is no longer assigned to the broker. If that fails, it stays offline, and the shell retries.
 func leave(r Replica, f facts, role partition.Role) Result {
 	if old := r.Role(); old != nil {
-		if old.Leads() { // setting the log aside takes a checkpoint, and may fail
+		// A leader resigns first, because setting the log aside takes a checkpoint and may fail.
+		if old.Leads() {
 			r.SetRole(role)
 		}
 		f.LogState = r.Log()
@@ -118,8 +130,8 @@ func leave(r Replica, f facts, role partition.Role) Result {
 	return Result{Offline: r.Remove(removal), Changed: true}
 }
 
-// startOver removes a replica's log, and fetches it again. Without room for both copies it stays offline, and the shell
-// retries.
+// startOver removes a replica's log, and fetches it again. Without disk space for both copies the replica stays
+// offline, and the shell retries.
 func startOver(r Replica, role partition.Role, removal Removal) Result {
 	err := r.Remove(removal)
 	if err == nil {
@@ -131,6 +143,7 @@ func startOver(r Replica, role partition.Role, removal Removal) Result {
 	return Result{Offline: err, Changed: true}
 }
 
+// prepareToLead aligns a new leader's log with tiered storage. It replaces a log that is behind the bucket (G5).
 func prepareToLead(r Replica, role partition.Role) error {
 	if !role.Leads() {
 		return nil

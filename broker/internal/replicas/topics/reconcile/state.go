@@ -28,8 +28,8 @@ func (l LogState) compacted() bool {
 	return l.Start < l.End && (l.Compact || l.Erased.Compacted > l.Start)
 }
 
-// State is how far a replica's log can be trusted. Elections, the broker's health and its log all go by it. Joining the ISR
-// makes a replica Intact unless it is Damaged (replicalog.Log.ConfirmComplete).
+// State is how far a replica's log can be trusted. Elections, the broker's health report and its log messages all use
+// it. Joining the ISR makes a replica Intact unless it is Damaged (replicalog.Log.ConfirmComplete).
 type State uint8
 
 // The states, from the best to the worst.
@@ -66,7 +66,8 @@ func Describe(role *partition.Role, log partition.History, high batch.Offset, l 
 	l.End = at.End
 	state := l.State()
 	short := state >= Replacing
+	// A short log is also reported as suspect, because a controller of an older release does not know Short.
 	return decisions.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
 		Committed: partition.Committed(log, high, l.Erased, decisions.LastUnclean(at.Epoch)),
-		Short:     short, Partial: state >= Damaged, Suspect: l.Suspect || short} // a controller of an older release does not know Short
+		Short:     short, Partial: state >= Damaged, Suspect: l.Suspect || short}
 }

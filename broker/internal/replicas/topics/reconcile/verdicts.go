@@ -16,13 +16,14 @@ type Verdict struct {
 	Leader int32
 	Epoch  batch.Epoch
 
-	done bool // the log was removed, so a repetition may be about the old one
+	done bool // the log was removed, so a repeated verdict may be about the old log
 }
 
 // Verdicts has the latest Verdict of each local replica. They are in memory only, because the check that found one finds it again.
 type Verdicts map[decisions.Partition]Verdict
 
-// Add records a verdict, and reports whether it is news. Of two for the same epoch it keeps the one whose Cause is first.
+// Add records a verdict, and reports whether that changed anything. Of two verdicts for the same epoch it keeps the one
+// whose Cause is listed first.
 func (all Verdicts) Add(p decisions.Partition, v Verdict) (news bool) {
 	old, ok := all[p]
 	outranks := old.Cause != 0 && (v.Cause == 0 || old.Cause < v.Cause)
@@ -58,7 +59,8 @@ func (all Verdicts) Conflicts(i *meta.Image, node int32) (kept []decisions.Parti
 		}
 		at := t.Replicas.At(int(p.Index))
 		if v.Cause != 0 || v.done {
-			return at.Epoch > v.Epoch+1 // the local replica may not have applied this image yet
+			// Keep the verdict for one more epoch, because the local replica may not have applied this image yet.
+			return at.Epoch > v.Epoch+1
 		}
 		ended := at.Epoch != v.Epoch || slices.Contains(at.ISR, node)
 		if !ended {
