@@ -85,7 +85,7 @@ func (p *process) inquire() {
 		p.callBroker(x.Leader, func(to *process) any { return to.confirm(x.Request) }, func(result any) {
 			if answer, ok := result.(rpc.Confirmation); ok {
 				evidence, _, _ := p.verifier.Answered(p.monotonic(), x, answer)
-				p.settleCopy(x.Dir, evidence.Settles())
+				p.settleCopy(x.Dir, evidence.CopyState())
 			}
 		})
 	}

@@ -58,7 +58,7 @@ func (p *process) startVerifier() {
 	p.verifier, p.stepping = verify.NewCore(p.n.id, interval, p.monotonic()), map[*verify.Run]bool{}
 	p.every(time.Second, func() {
 		p.claimRuns()
-		p.vouch()
+		p.reportVerified()
 		p.applyRemedies()
 		p.inquire()
 	})
@@ -74,7 +74,7 @@ func (p *process) followImage() {
 func (p *process) claimRuns() {
 	for _, awaited := range []bool{true, false} {
 		due, _ := p.verifier.Claim(p.monotonic(), awaited)
-		slices.SortFunc(due, func(a, b *verify.Run) int { return a.Term.Compare(b.Term.Partition) })
+		slices.SortFunc(due, func(a, b *verify.Run) int { return a.Leadership.Compare(b.Leadership.Partition) })
 		for _, run := range due {
 			if !p.stepping[run] {
 				p.stepRun(run)
@@ -85,8 +85,8 @@ func (p *process) claimRuns() {
 
 // stepRun makes the next request of a run, or finishes it.
 func (p *process) stepRun(run *verify.Run) {
-	w, r := p.w, p.replicas[run.Term.Partition]
-	if !p.verifier.Wants(run) || r == nil || r.role.Epoch != run.Term.Epoch || (!r.core.Settled() && r.role.HasMinISR()) {
+	w, r := p.w, p.replicas[run.Leadership.Partition]
+	if !p.verifier.Wants(run) || r == nil || r.role.Epoch != run.Leadership.Epoch || (!r.core.Settled() && r.role.HasMinISR()) {
 		return
 	}
 	b := verify.Bounds{Start: r.log.start, Stable: r.stable(r.HighWatermark()), High: r.HighWatermark(), Settled: r.core.Settled(),
@@ -100,7 +100,7 @@ func (p *process) stepRun(run *verify.Run) {
 	answers := map[int32]verify.Answer{}
 	for _, id := range request.Replicas {
 		to := w.nodes[id-1].p
-		w.request(p, to, func(respond func(any)) { to.digest(run.Term, request, w.now+time.Second, respond) }, func(result any) {
+		w.request(p, to, func(respond func(any)) { to.digest(run.Leadership, request, w.now+time.Second, respond) }, func(result any) {
 			a, ok := result.(verify.Answer)
 			if !ok {
 				a.Failure = "it does not respond"
@@ -163,9 +163,9 @@ func (p *process) digest(term decisions.Leadership, request verify.Request, dead
 func (p *process) finishRun(run *verify.Run, r *replica) {
 	f, t := p.verifier.Finish(p.monotonic(), run, r.compacted()), p.w.oracles[r.at]
 	p.w.tracef("broker %d has compared partition %d: %s %s", p.n.id, r.at.Index, f.Result, f.Detail)
-	t.verified[run.Term.Epoch] = slices.Concat(t.verified[run.Term.Epoch], slices.Concat(run.Result().Groups...))
-	if f.Vouches {
-		p.vouch()
+	t.verified[run.Leadership.Epoch] = slices.Concat(t.verified[run.Leadership.Epoch], slices.Concat(run.Result().Groups...))
+	if f.Verified {
+		p.reportVerified()
 	}
 	if f.Difference == nil {
 		return
@@ -183,9 +183,9 @@ func (p *process) finishRun(run *verify.Run, r *replica) {
 	}
 }
 
-// vouch tells the controller which reassignments may complete.
-func (p *process) vouch() {
-	all := p.verifier.Vouched()
+// reportVerified tells the controller which reassignments may complete.
+func (p *process) reportVerified() {
+	all := p.verifier.Verified()
 	if len(all) == 0 {
 		return
 	}

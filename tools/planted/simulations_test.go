@@ -124,7 +124,7 @@ var plantedProducers = []bug{
 // plantedLoad are bugs in the goroutine that loads a coordinator, which the simulator does not run.
 var plantedLoad = []bug{
 	{"a transaction coordinator loads before the high watermark has settled", []edit{{"broker/internal/coordination/coordinators/instance.go",
-		"await := t.log.Settle", "await := func(context.Context) error { return nil }"}}},
+		"await := t.log.AwaitSettled", "await := func(context.Context) error { return nil }"}}},
 }
 
 // plantedCorruption are bugs that only corrupt replicas and full disks reveal.

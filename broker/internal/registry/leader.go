@@ -111,7 +111,7 @@ func awaitRecords(ctx context.Context, l partition.Leadership, from batch.Offset
 // confirm returns nil if the high watermark covers every write that was acknowledged before the call. This broker may
 // have been replaced without knowing it, but only by an ISR member, so it asks those.
 func (r *Registry) confirm(ctx context.Context, at *routed, l partition.Leadership) error {
-	if err := l.Settle(ctx); err != nil {
+	if err := l.AwaitSettled(ctx); err != nil {
 		return fmt.Errorf("_schemas has too few in-sync replicas, or a new leader: %w", err)
 	}
 	if !r.o.Cluster.CaughtUpWith(ctx, l.Role().ISR) {
@@ -157,7 +157,7 @@ func (r *Registry) execute(ctx context.Context, w rpc.SchemaWrite) (rpc.SchemaRe
 		defer func() { <-queue }()
 	}
 	for {
-		if err := l.Settle(ctx); err != nil {
+		if err := l.AwaitSettled(ctx); err != nil {
 			return rpc.SchemaResult{}, err
 		}
 		if err := r.await(ctx, position{at.topic, int64(l.HighWatermark())}); err != nil {

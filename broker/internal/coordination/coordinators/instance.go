@@ -71,7 +71,7 @@ func (t *instance[C]) run(d *Directory[C], previous <-chan struct{}) {
 }
 
 func (t *instance[C]) open(d *Directory[C]) (c C, err error) {
-	await := t.log.Settle
+	await := t.log.AwaitSettled
 	if d.BelowMinISR {
 		await = t.log.AwaitReadable
 	}

@@ -56,13 +56,13 @@ func (l *sourceLog) epoch() batch.Epoch {
 	return batch.Epoch(l.led.Load())
 }
 
-// settle is partition.Leadership.Settle.
+// settle is partition.Leadership.AwaitSettled.
 func (l *sourceLog) settle(ctx context.Context) error {
 	lead, _ := partition.Leader{Partition: l.Partition}.Leadership()
 	if !l.leads() {
 		return partition.ErrNotLeader
 	}
-	return lead.Settle(ctx)
+	return lead.AwaitSettled(ctx)
 }
 
 // settled reports whether settle would succeed at once.

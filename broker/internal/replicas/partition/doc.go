@@ -55,7 +55,7 @@
 //	P2  A waiter for offset o succeeds only when the high watermark has reached o, or with acks=1 the leader's flushed
 //	    end. It fails only when the partition has failed or is closed, or this broker no longer leads in its epoch.
 //	    Each waiter completes once. Concurrent steps may complete their waiters in any order.
-//	P3  Failed fails every queued waiter. Neither the flushed end nor the high watermark advances after it.
+//	P3  Failed fails every queued waiter. After it, the core counts no flush and commits nothing.
 //	P4  Consumers see only records below the high watermark, on the leader and on followers.
 //	P5  Once a leadership transfer starts, the leader acknowledges nothing above the high watermark, not even with
 //	    acks=1, until a later partition epoch confirms that it still leads. So the new leader has every acknowledged

@@ -171,11 +171,13 @@ func (p *Partition) publishSettled() {
 	}
 }
 
-// Settle waits until Settled is true. Errors: ErrNotLeader, Err, the context's.
-func (l Leader) Settle(ctx context.Context) error { return l.waitUntil(ctx, l.Settled, (*Role).Leads) }
+// AwaitSettled waits until Settled is true. Errors: ErrNotLeader, Err, the context's.
+func (l Leader) AwaitSettled(ctx context.Context) error {
+	return l.waitUntil(ctx, l.Settled, (*Role).Leads)
+}
 
 // waitUntil evaluates done after each commit until it is true. It fails with ErrNotLeader once valid rejects the role.
-// Errors: those of Settle.
+// Errors: those of AwaitSettled.
 func (l Leader) waitUntil(ctx context.Context, done func() bool, valid func(*Role) bool) error {
 	r := NewReader()
 	defer l.CancelAwait(r)

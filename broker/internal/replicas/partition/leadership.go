@@ -52,9 +52,9 @@ func (l Leadership) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Ap
 	return l.append(r, b, own, w, AppendOptions{All: true})
 }
 
-// Settle waits until the high watermark covers every record that was ever acknowledged. Errors: ErrNotLeader if the
+// AwaitSettled waits until the high watermark covers every record that was ever acknowledged. Errors: ErrNotLeader if the
 // leadership ends first, the context's.
-func (l Leadership) Settle(ctx context.Context) error {
+func (l Leadership) AwaitSettled(ctx context.Context) error {
 	f := NewFuture()
 	l.mu.Lock()
 	switch {
@@ -71,14 +71,14 @@ func (l Leadership) Settle(ctx context.Context) error {
 	return f.Wait(ctx)
 }
 
-// Settled reports whether Settle would succeed at once.
+// Settled reports whether AwaitSettled would succeed at once.
 func (l Leadership) Settled() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err == nil && l.core.role.Epoch == l.epoch && l.core.Settled()
 }
 
-// AwaitReadable is Settle that also returns if the partition is below min ISR (Core.Readable). Replay may then give
+// AwaitReadable is AwaitSettled that also returns if the partition is below min ISR (Core.Readable). Replay may then give
 // records that were never acknowledged, and that a later leader may lack.
 func (l Leadership) AwaitReadable(ctx context.Context) error {
 	r := NewReader()
@@ -113,7 +113,7 @@ func (l Leadership) readable(r *Reader) (bool, error) {
 	return false, nil
 }
 
-// Replay is Partition.Replay up to Core.ReplayEnd. Call it after Settle or AwaitReadable.
+// Replay is Partition.Replay up to Core.ReplayEnd. Call it after AwaitSettled or AwaitReadable.
 func (l Leadership) Replay(f func(batch.Batch) error) error {
 	l.mu.Lock()
 	end := l.core.ReplayEnd()

@@ -169,7 +169,7 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 	}
 }
 
-// TestWaitFailsWithDisk checks that a leader that waits for commits, as in Settle, gets the error of a failed disk.
+// TestWaitFailsWithDisk checks that a leader that waits for commits, as in AwaitSettled, gets the error of a failed disk.
 func TestWaitFailsWithDisk(t *testing.T) {
 	d := new(slowDisk)
 	_, p := open(t, d.fs())
@@ -207,7 +207,7 @@ func TestDepose(t *testing.T) {
 	}
 	Leader{p}.Depose()
 	<-r.C
-	for _, err := range []error{<-all.done, <-here.done, log.Wait(t.Context()), term.Settle(t.Context())} {
+	for _, err := range []error{<-all.done, <-here.done, log.Wait(t.Context()), term.AwaitSettled(t.Context())} {
 		if !errors.Is(err, ErrNotLeader) {
 			t.Errorf("waiter got %v, want ErrNotLeader", err)
 		}

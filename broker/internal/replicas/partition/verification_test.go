@@ -115,7 +115,7 @@ func write(t *testing.T, p *Partition, f func(Waiter) error) {
 func TestLeadershipEnds(t *testing.T) {
 	_, p := open(t, disk.NewMem())
 	old, leads := (Leader{p}).Leadership()
-	if !leads || old.Ended() || old.Settle(t.Context()) != nil {
+	if !leads || old.Ended() || old.AwaitSettled(t.Context()) != nil {
 		t.Fatal("the leadership has not started")
 	}
 	write(t, p, func(w Waiter) error { _, err := old.Append(records(1), nil, w); return err })
@@ -123,7 +123,7 @@ func TestLeadershipEnds(t *testing.T) {
 	if _, err := old.Append(records(1), nil, nil); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("append: %v", err)
 	}
-	if err := old.Settle(t.Context()); !old.Ended() || !errors.Is(err, ErrNotLeader) {
+	if err := old.AwaitSettled(t.Context()); !old.Ended() || !errors.Is(err, ErrNotLeader) {
 		t.Errorf("settle: %v", err)
 	}
 	next, _ := (Leader{p}).Leadership()
@@ -140,7 +140,7 @@ func TestLeadershipSettles(t *testing.T) {
 	p.SetRole(role)
 	term, _ := (Leader{p}).Leadership()
 	settled := make(chan error, 1)
-	go func() { settled <- term.Settle(t.Context()) }()
+	go func() { settled <- term.AwaitSettled(t.Context()) }()
 	if _, err := (Leader{p}).RecordFetch(Position{Broker: 2, Epoch: 2, LastEpoch: 1, End: 2}, eligible); err != nil {
 		t.Fatal(err)
 	}

@@ -107,7 +107,7 @@ type replica struct {
 	id              decisions.Partition
 	delayedUntil    time.Time     // end of its backoff or throttle delay
 	rate            int64         // the throttle rate behind that delay; negative if it is not throttled
-	backlog         batch.Offset  // the high watermark of the first response with records; 0 before that
+	backlogEnd      batch.Offset  // the high watermark of the first response with records; 0 before that
 	lastErr         error         // the error behind its backoff
 	full            bool          // the last response failed for lack of disk space or file descriptors
 	unreadableSince time.Time     // since when every response has been a storage error; zero otherwise

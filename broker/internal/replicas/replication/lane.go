@@ -62,10 +62,10 @@ func (c *Core) Adopt(p Replica, h Handover) {
 // Each maps to the number of the fetch that tells the leader to forget it.
 type departures map[decisions.Partition]int
 
-// answered removes the departures that the response to a fetch ends. No later response names a partition that this
+// expire removes the departures that the response to a fetch ends. No later response names a partition that this
 // fetch or an earlier one has told the leader to forget. The exception follows a response with producer state, because
 // Session.Fill may then have deferred other refusals to the next response.
-func (d departures) answered(fetch int, response *wire.FetchResponse) {
+func (d departures) expire(fetch int, response *wire.FetchResponse) {
 	if len(d) == 0 {
 		return
 	}

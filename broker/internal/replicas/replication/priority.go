@@ -60,6 +60,6 @@ func (s *Session[P]) takeReady() []ranked[P] {
 // yields reports whether a partition must wait for the next response, because this one already has urgentBytes of
 // partitions below min ISR. The follower acknowledges none of those before it has received and flushed the whole
 // response, so the response should stay short.
-func (x ranked[P]) yields(neededBytes int) bool {
-	return neededBytes > 0 && (x.rank == catchingUp || neededBytes >= x.maxBytes/2)
+func (x ranked[P]) yields(urgentBytes int) bool {
+	return urgentBytes > 0 && (x.rank == catchingUp || urgentBytes >= x.maxBytes/2)
 }

@@ -24,7 +24,7 @@ func (c *Core) HandleResponse(now time.Time, response *wire.FetchResponse, buf p
 	}
 	c.inFlight--
 	c.answered++
-	c.departures.answered(c.answered, response)
+	c.departures.expire(c.answered, response)
 
 	for i := range response.Topics {
 		t := &response.Topics[i]
@@ -123,8 +123,8 @@ func (c *Core) receive(now time.Time, r *replica, epoch batch.Epoch, in *wire.Fe
 	c.awaitFlush(r, r.log.EndOffset())
 
 	// Settings.MoveRate applies only to the records that the leader had committed at this first response.
-	if r.backlog == 0 {
-		r.backlog = max(batch.Offset(in.HighWatermark), 1)
+	if r.backlogEnd == 0 {
+		r.backlogEnd = max(batch.Offset(in.HighWatermark), 1)
 	}
 	c.applyThrottle(now, r, len(in.Records))
 	return nil

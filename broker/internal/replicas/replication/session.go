@@ -55,16 +55,16 @@ const MaxWaitingFetches = maxInFlight - 1
 //
 // A Session has no clock, socket or goroutine, and is not safe for concurrent use.
 type Session[P Source] struct {
-	node       int32
-	follower   int32
-	host       Host[P]
-	partitions map[P]*sessionPartition[P]
-	behind     []*sessionPartition[P] // partitions whose high watermark the follower may not have yet
-	refusals   []refusal[P]           // not sent yet
-	ready      []ranked[P]            // the buffer of takeReady
-	fills      uint64                 // calls of Fill
-	awaited    bool                   // see ConsumersWait
-	closed     bool
+	node          int32
+	follower      int32
+	host          Host[P]
+	partitions    map[P]*sessionPartition[P]
+	behind        []*sessionPartition[P] // partitions whose high watermark the follower may not have yet
+	refusals      []refusal[P]           // not sent yet
+	ready         []ranked[P]            // the buffer of takeReady
+	fills         uint64                 // calls of Fill
+	consumersWait bool                   // see ConsumersWait
+	closed        bool
 }
 
 // fetched is a partition as a fetch names it.
@@ -107,7 +107,7 @@ func NewSession[P Source](node int32, host Host[P]) *Session[P] {
 // has become true, or Fill has refusals to send, and producers are blocked until the follower gets them.
 func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFunc) (wake bool) {
 	s.follower = req.ReplicaID
-	wasAwaited := s.awaited
+	consumersWaited := s.consumersWait
 
 	for i := range req.ForgottenTopics {
 		for _, index := range req.ForgottenTopics[i].Partitions {
@@ -123,7 +123,7 @@ func (s *Session[P]) Fetch(req *wire.FetchRequest, eligible partition.EligibleFu
 			s.update(req, t.TopicID, &t.Partitions[j], eligible)
 		}
 	}
-	return len(s.refusals) > 0 || s.awaited != wasAwaited
+	return len(s.refusals) > 0 || s.consumersWait != consumersWaited
 }
 
 // update records the position and the window of one partition.
@@ -160,7 +160,7 @@ func (s *Session[P]) update(req *wire.FetchRequest, topic wire.UUID, in *wire.Fe
 	c.start = at.Start
 	c.progress.Ack(at.End, int(in.WindowBytes))
 	c.hasConsumers = in.HasConsumers
-	s.awaited = s.awaited || in.HasConsumers
+	s.consumersWait = s.consumersWait || in.HasConsumers
 
 	// The acknowledgement may advance the high watermark, which the follower must then be told.
 	if !c.behind {
@@ -231,7 +231,7 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 	}
 	s.refusals = nil
 
-	neededBytes := 0
+	urgentBytes := 0
 	ready := s.takeReady()
 	disk, _ := records.(Prefetcher[P])
 	for i, x := range ready {
@@ -240,7 +240,7 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 			// The partition is in the list twice, and its first turn has dropped it from the session.
 		case c.progress.Paused():
 			s.pause(c)
-		case bytes > 0 && bytes >= maxBytes, x.yields(neededBytes):
+		case bytes > 0 && bytes >= maxBytes, x.yields(urgentBytes):
 			// The partition waits for the next response. An empty response always takes a batch, however large, or the
 			// follower could never get past that batch.
 			s.await(c, c.progress.Next())
@@ -248,11 +248,11 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 			size := s.send(out, records, c, min(c.maxBytes, maxBytes-bytes))
 			bytes += size
 			if x.rank == belowMinISR {
-				neededBytes += size
+				urgentBytes += size
 			}
 			// After the first read from the disk, start the remaining reads together, so that they overlap.
 			if disk != nil && disk.Cold() {
-				prefetch(disk, ready[i+1:], maxBytes-bytes, neededBytes)
+				prefetch(disk, ready[i+1:], maxBytes-bytes, urgentBytes)
 				disk = nil
 			}
 		}
@@ -266,9 +266,9 @@ func (s *Session[P]) Fill(out *wire.FetchResponse, records Records[P], maxBytes 
 }
 
 // prefetch starts the disk reads for the partitions that fit the rest of a response.
-func prefetch[P Source](disk Prefetcher[P], ready []ranked[P], left, neededBytes int) {
+func prefetch[P Source](disk Prefetcher[P], ready []ranked[P], left, urgentBytes int) {
 	for _, x := range ready {
-		if left > 0 && !x.forgotten && !x.progress.Paused() && !x.yields(neededBytes) {
+		if left > 0 && !x.forgotten && !x.progress.Paused() && !x.yields(urgentBytes) {
 			left -= disk.Prefetch(x.p, x.progress.Next(), min(x.maxBytes, left))
 		}
 	}
@@ -307,12 +307,12 @@ func (s *Session[P]) send(out *wire.FetchResponse, records Records[P], c *sessio
 }
 
 // ConsumersWait reports whether the follower may lack the high watermark of a partition that consumers fetch from it.
-func (s *Session[P]) ConsumersWait() bool { return s.awaited }
+func (s *Session[P]) ConsumersWait() bool { return s.consumersWait }
 
 // AddHighWatermarks adds the partitions whose high watermark has advanced, unless the last Fill added their records. The
 // shell calls it before it completes a fetch without records.
 func (s *Session[P]) AddHighWatermarks(out *wire.FetchResponse) {
-	s.awaited = false
+	s.consumersWait = false
 	s.behind = slices.DeleteFunc(s.behind, func(c *sessionPartition[P]) bool {
 		if c.forgotten {
 			return true
@@ -321,7 +321,7 @@ func (s *Session[P]) AddHighWatermarks(out *wire.FetchResponse) {
 			s.add(out, c, 0)
 		}
 		c.behind = c.highWatermark < c.p.History().EndOffset()
-		s.awaited = s.awaited || (c.behind && c.hasConsumers)
+		s.consumersWait = s.consumersWait || (c.behind && c.hasConsumers)
 		return !c.behind
 	})
 }

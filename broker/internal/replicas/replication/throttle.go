@@ -52,7 +52,7 @@ func (c *Core) throttleOf(r *replica) (int64, *Throttle) {
 	if rate := c.Rate(r.id); rate >= 0 {
 		return rate, &c.throttle
 	}
-	if c.MoveRate == nil || (r.backlog > 0 && r.log.EndOffset() >= r.backlog) {
+	if c.MoveRate == nil || (r.backlogEnd > 0 && r.log.EndOffset() >= r.backlogEnd) {
 		return -1, nil
 	}
 	return c.MoveRate(r.id), &c.moves

@@ -11,7 +11,7 @@ import (
 // Blocked names the local followers that are outside the ISR for another reason than lag. The lists are sorted.
 type Blocked struct {
 	Corrupt          []string // they wait for a repair, or for a leader that has verified its own log
-	NoRoom           []string // they must start over, and wait for disk space
+	NoSpace          []string // they must start over, and wait for disk space
 	LeaderUnreadable []string // their leaders cannot read the records that they need next
 }
 
@@ -23,7 +23,7 @@ func (m *Manager) Blocked() (b Blocked) {
 			switch at := t.Replicas.At(n); {
 			case at.Leader == meta.NoBroker, slices.Contains(at.ISR, node), slices.Contains(at.Adding, node):
 			case errors.Is(s.err, engine.ErrNoRoomForCopy):
-				b.NoRoom = append(b.NoRoom, logName(t.Name, n))
+				b.NoSpace = append(b.NoSpace, logName(t.Name, n))
 			case t.Corrupt(n), s.p != nil && logState(s.p).Corrupt:
 				b.Corrupt = append(b.Corrupt, logName(t.Name, n))
 			case s.p != nil && s.p.LeaderUnreadable():
@@ -32,7 +32,7 @@ func (m *Manager) Blocked() (b Blocked) {
 		}
 	}
 	slices.Sort(b.Corrupt)
-	slices.Sort(b.NoRoom)
+	slices.Sort(b.NoSpace)
 	slices.Sort(b.LeaderUnreadable)
 	return b
 }

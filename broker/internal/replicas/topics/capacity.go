@@ -9,7 +9,7 @@ import (
 // CheckCapacity checks that a valid topic would fit, for a request that only validates. The metadata checks that itself
 // when the topic is created. assignments may be nil. Errors: meta.ErrCapacity, decisions.ErrFactor.
 func (m *Manager) CheckCapacity(ctx context.Context, name string, partitions, factor int, assignments [][]int32) error {
-	return m.checkRoom(ctx, &meta.Topic{Name: name}, partitions, factor, assignments)
+	return m.checkFits(ctx, &meta.Topic{Name: name}, partitions, factor, assignments)
 }
 
 // CheckGrowth is CheckCapacity for growing a topic to total partitions. A nil topic fits.
@@ -21,10 +21,10 @@ func (m *Manager) CheckGrowth(ctx context.Context, t *Topic, total int, assignme
 	if t.Replicas.Len() > 0 {
 		factor = targetFactor(t.Topic)
 	}
-	return m.checkRoom(ctx, t.Topic, total-t.Partitions, factor, assignments)
+	return m.checkFits(ctx, t.Topic, total-t.Partitions, factor, assignments)
 }
 
-func (m *Manager) checkRoom(ctx context.Context, of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
+func (m *Manager) checkFits(ctx context.Context, of *meta.Topic, partitions, factor int, assignments [][]int32) (err error) {
 	i := m.store.Image()
 	placed := assigned(i, of.Partitions, assignments)
 	if b, clustered := m.backend.(*clusterBackend); clustered && assignments == nil {

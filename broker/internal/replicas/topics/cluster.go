@@ -55,7 +55,7 @@ func OpenClustered(ctx context.Context, e *engine.Engine, s *meta.Store, live *c
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
 
-	k.reconciler.replicas.free = k.reconciler.trigger
+	k.reconciler.replicas.wakeReconciler = k.reconciler.trigger
 	c.publish(view{})
 
 	// Remove the replicas that were reassigned while this broker was down, before apply opens any log.

@@ -153,7 +153,7 @@ func (m *Manager) copies(state enginectl.CopyState) (all []reconcile.PendingCopy
 
 // SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
 func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
-	log, tiered, to := m.notices.log, c.State == enginectl.TieredCopy, evidence.Settles()
+	log, tiered, to := m.notices.log, c.State == enginectl.TieredCopy, evidence.CopyState()
 	switch {
 	case evidence == reconcile.InDoubt && tiered:
 		log.Warn("keeping an old copy, because the bucket's history lacks its last records; delete it when you no longer need it",

@@ -13,7 +13,7 @@ import (
 type pendingTopic struct {
 	*meta.Topic
 	slots       []slot
-	whole       bool   // nothing is known about what has changed, so every partition is applied
+	applyAll    bool   // nothing is known about what has changed, so every partition is applied
 	affected    []int  // the partitions that are applied
 	roleChanged []bool // for each of affected: see reconcile.Result.Changed
 	old         *Topic // nil for a new topic
@@ -23,11 +23,11 @@ type pendingTopic struct {
 
 // affectedSince returns the partitions that must be applied, given the last image that was fully applied.
 func (p *pendingTopic) affectedSince(before *meta.Image, v *config.View) []int {
-	if p.whole {
+	if p.applyAll {
 		before = nil
 	}
 	all := slices.Collect(p.ChangedPartitions(before))
-	if p.whole || !p.settingsChanged() {
+	if p.applyAll || !p.settingsChanged() {
 		return all
 	}
 	for n, s := range p.slots {
@@ -86,7 +86,7 @@ func (b *publishBatcher) publish(r *reconciler, p *pendingTopic) error {
 
 // needingOptions returns next with only the slots whose logs may lack its options.
 func (p *pendingTopic) needingOptions(next *Topic, published view) *Topic {
-	if old := published.byID.Get(p.ID); p.whole || old == nil || old.options != next.options {
+	if old := published.byID.Get(p.ID); p.applyAll || old == nil || old.options != next.options {
 		return next
 	}
 	some := &Topic{options: next.options}
@@ -103,11 +103,11 @@ func (p *pendingTopic) notify(c *Catalog, next *Topic) {
 		c.notify(Event{Kind: Created, Topic: next})
 	case p.old.Partitions != next.Partitions:
 		c.notify(Event{Kind: Grown, Topic: next})
-	case p.whole || p.settingsChanged():
+	case p.applyAll || p.settingsChanged():
 		c.notify(Event{Kind: Changed, Topic: next})
 	}
 	for k, n := range p.affected {
-		if p.roleChanged[k] || (!p.whole && (p.slots[n].p != nil || p.slots[n].err != nil)) {
+		if p.roleChanged[k] || (!p.applyAll && (p.slots[n].p != nil || p.slots[n].err != nil)) {
 			c.notify(Event{Kind: RoleChanged, Topic: next, Partition: int32(n)})
 		}
 	}

@@ -245,7 +245,7 @@ func (r *reconciler) applyTopic(before, i *meta.Image, t *meta.Topic) error {
 	if p.old != nil {
 		copy(p.slots, p.old.slots)
 	}
-	p.whole = before == nil || p.old == nil || p.old.Partitions != t.Partitions
+	p.applyAll = before == nil || p.old == nil || p.old.Partitions != t.Partitions
 	p.affected = p.affectedSince(before, r.live.View())
 	p.roleChanged = make([]bool, len(p.affected))
 
@@ -253,7 +253,7 @@ func (r *reconciler) applyTopic(before, i *meta.Image, t *meta.Topic) error {
 	err := forEach(len(p.affected), parallelism(&next.options), func(k int) (err error) {
 		n := p.affected[k]
 		p.slots[n], p.roleChanged[k], err = r.replicas.apply(i, next, n, p.slots[n])
-		if s := p.slots[n]; !p.whole && err == nil && s.p != nil && s.err == nil {
+		if s := p.slots[n]; !p.applyAll && err == nil && s.p != nil && s.err == nil {
 			// The ISR may be due for its next change, which should not wait for the next tick.
 			tick(s.p, t.Replicas.At(n))
 		}

@@ -72,7 +72,7 @@ func TestDivergedReplicaStartsOverAfterRestarts(t *testing.T) {
 func TestCorruptFollowerIsBlocked(t *testing.T) {
 	fs := stoppedWithRecord(t)
 	r := startOutOfSync(t, fs, 2, 3)
-	if b := r.Blocked(); len(b.Corrupt)+len(b.NoRoom) > 0 {
+	if b := r.Blocked(); len(b.Corrupt)+len(b.NoSpace) > 0 {
 		t.Errorf("a follower that only lags is blocked: %+v", b)
 	}
 	stopWithSnapshot(t, r)

@@ -25,7 +25,8 @@ type replicaManager struct {
 	store   *meta.Store
 	log     *slog.Logger
 	states  *statelog.Logger
-	free    func() // wakes the reconciler, as when a truncation that blocked StopFetching is done
+
+	wakeReconciler func() // also called when a truncation that blocked StopFetching is done
 
 	condemned atomic.Bool // a replica has become stale or was abandoned since the last image was applied
 
@@ -95,7 +96,7 @@ func (r *localReplica) Open(role partition.Role) error {
 			partition.Leader{Partition: p}.ProposalFailed)
 	}, Stale: func() {
 		m.condemned.Store(true)
-		m.free()
+		m.wakeReconciler()
 	}}
 
 	p, err := partition.OpenAs(m.engine, r.name(), role, o, peers)
@@ -147,4 +148,4 @@ func (r *localReplica) StartFetching(leader int32) {
 	r.m.StartFetching(r.p, FetchTarget{r.id(), leader})
 }
 
-func (r *localReplica) StopFetching() bool { return r.m.StopFetching(r.p, r.m.free) }
+func (r *localReplica) StopFetching() bool { return r.m.StopFetching(r.p, r.m.wakeReconciler) }

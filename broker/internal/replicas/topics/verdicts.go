@@ -62,7 +62,7 @@ func (m *Manager) ResolveConflict(o decisions.Objection) {
 	case !news:
 	case v.Cause == reconcile.Abandoned:
 		r.condemned.Store(true)
-		r.free()
+		r.wakeReconciler()
 	default:
 		r.log.Error("this replica and its leader have different committed records, so it keeps its own and stays out of the ISR; "+
 			"copy its directory if you need them, and set unclean.leader.election.enable=true on the topic until it has rejoined",

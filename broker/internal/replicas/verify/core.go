@@ -130,7 +130,7 @@ func (c *Core) Claim(now time.Time, awaited bool) (due []*Run, wait time.Duratio
 
 // Wants reports whether the result of a run is still of use.
 func (c *Core) Wants(r *Run) bool {
-	t := c.tasks.get(r.Term.Partition)
+	t := c.tasks.get(r.Leadership.Partition)
 	return t != nil && t.run == r
 }
 
@@ -152,24 +152,24 @@ type Finished struct {
 	Resolved   bool // an earlier one has ended
 
 	Reassigning bool // a reassignment has waited for the result
-	Vouches     bool // that reassignment may complete
+	Verified    bool // that reassignment may complete
 }
 
 // Finish records the result of a run that the Core Wants. compact is the topic's policy.
 func (c *Core) Finish(now time.Time, r *Run, compact bool) (f Finished) {
-	t := c.tasks.get(r.Term.Partition)
+	t := c.tasks.get(r.Leadership.Partition)
 	differed := t.differs
 	o, news := t.finish(now, r.Result(), compact)
-	f = Finished{News: news, Resolved: differed && !t.differs, Reassigning: !t.reassigning.IsZero(), Vouches: t.vouches()}
+	f = Finished{News: news, Resolved: differed && !t.differs, Reassigning: !t.reassigning.IsZero(), Verified: t.verified()}
 	// Only an awaited run is a proof. A run in the background may skip the records that have agreed before.
-	if f.Vouches && r.awaited {
+	if f.Verified && r.awaited {
 		t.proof, t.proved = o, now
 	}
 
 	f.Result, f.Detail = o.Describe(o.at)
 	c.results[f.Result]++
 	if old := c.findings.get(t.partition); o.Differs() {
-		f.Difference, f.Compared = new(differenceOf(r.Term, o)), slices.Concat(o.Groups...)
+		f.Difference, f.Compared = new(differenceOf(r.Leadership, o)), slices.Concat(o.Groups...)
 		c.findings.put(t.partition, &finding{Difference: *f.Difference, outcome: o})
 	} else if old != nil && f.Result == status.Agree {
 		old.resolved = true
@@ -177,20 +177,20 @@ func (c *Core) Finish(now time.Time, r *Run, compact bool) (f Finished) {
 	return f
 }
 
-// Vouched returns the reassignments that may complete.
-func (c *Core) Vouched() (all rpc.Verifications) {
+// Verified returns the reassignments that may complete.
+func (c *Core) Verified() (all rpc.Verifications) {
 	for p, t := range c.tasks.all {
-		if t.vouches() {
+		if t.verified() {
 			all = append(all, rpc.Verification{Topic: p.Topic, Index: p.Index, Epoch: t.at.Epoch, Brokers: placement.Without(t.at.Brokers, t.at.Removing...)})
 		}
 	}
 	return all
 }
 
-// redeem returns the time at which a ticket was issued. If the ticket is empty or from before a restart, it issues a
+// resolveTicket returns the time at which a ticket was issued. If the ticket is empty or from before a restart, it issues a
 // new one. A ticket is the wall-clock time at which the Core began plus the monotonic time since, so that setting the
 // clock does not affect it.
-func (c *Core) redeem(ticket string, now time.Time) (next string, since time.Time) {
+func (c *Core) resolveTicket(ticket string, now time.Time) (next string, since time.Time) {
 	n, err := strconv.ParseInt(ticket, 10, 64)
 	if age := time.Duration(n - c.began.UnixNano()); err == nil && age >= 0 && age <= now.Sub(c.began) {
 		return ticket, c.began.Add(age)

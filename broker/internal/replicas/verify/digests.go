@@ -28,8 +28,8 @@ func nameOf(t *meta.Topic, partition int32) string { return fmt.Sprintf("%s-%d",
 
 // boundsOf describes a leader's log.
 func boundsOf(t *topics.Topic, p *partition.Partition, stepBytes int64) Bounds {
-	term, _ := partition.Leader{Partition: p}.Leadership()
-	b := Bounds{Settled: term.Settled(), Compact: t.Compacted(), Start: p.Start()}
+	leadership, _ := partition.Leader{Partition: p}.Leadership()
+	b := Bounds{Settled: leadership.Settled(), Compact: t.Compacted(), Start: p.Start()}
 	b.Stable = p.Log().Stable(p.HighWatermark())
 	b.High = p.HighWatermark()
 	b.StepEnd = func(from batch.Offset) batch.Offset {
@@ -54,7 +54,7 @@ func (v *Verifier) ask(ctx context.Context, r *Run, request Request) map[int32]A
 		}
 	}()
 
-	message := rpc.DigestRequest{Topic: r.Term.Topic, Index: r.Term.Index, Epoch: r.Term.Epoch, From: request.From, To: request.To,
+	message := rpc.DigestRequest{Topic: r.Leadership.Topic, Index: r.Leadership.Index, Epoch: r.Leadership.Epoch, From: request.From, To: request.To,
 		Compacted: request.Compacted, Salt: request.Salt, High: request.High, Awaited: r.awaited, Unstable: request.Unstable}
 	answers := map[int32]Answer{}
 	var mu sync.Mutex

@@ -23,11 +23,11 @@ const proofLifetime = 15 * time.Second
 
 // inquiry is the progress of one copy in one leader epoch.
 type inquiry struct {
-	term    decisions.Leadership
-	absent  bool   // see rpc.Replacement
-	ticket  string // see Core.redeem
-	backoff time.Duration
-	retry   time.Time
+	leadership decisions.Leadership
+	absent     bool   // see rpc.Replacement
+	ticket     string // see Core.resolveTicket
+	backoff    time.Duration
+	retry      time.Time
 }
 
 // Inquiry is a request that is due.
@@ -51,13 +51,13 @@ func (c *Core) Inquiries(now time.Time, copies []reconcile.PendingCopy) (due []I
 			continue
 		}
 
-		x, term := before[pending.Dir], decisions.Leadership{Partition: pending.Partition, Epoch: at.Epoch}
-		if x == nil || x.term != term || x.absent != absent {
-			x = &inquiry{term: term, absent: absent}
+		x, leadership := before[pending.Dir], decisions.Leadership{Partition: pending.Partition, Epoch: at.Epoch}
+		if x == nil || x.leadership != leadership || x.absent != absent {
+			x = &inquiry{leadership: leadership, absent: absent}
 		}
 		c.inquiries[pending.Dir] = x
 		if !now.Before(x.retry) {
-			due = append(due, Inquiry{pending, at.Leader, rpc.Replacement{Topic: term.Topic, Index: term.Index, Epoch: term.Epoch,
+			due = append(due, Inquiry{pending, at.Leader, rpc.Replacement{Topic: leadership.Topic, Index: leadership.Index, Epoch: leadership.Epoch,
 				Broker: c.node, Ticket: x.ticket, Committed: rpc.Prefix(pending.Committed), Absent: absent}})
 		}
 	}
@@ -69,7 +69,7 @@ func (c *Core) Inquiries(now time.Time, copies []reconcile.PendingCopy) (due []I
 func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e reconcile.Evidence, refusal string, retry time.Duration) {
 	x := c.inquiries[asked.Dir]
 	switch {
-	case x == nil || x.term.Epoch != asked.Request.Epoch:
+	case x == nil || x.leadership.Epoch != asked.Request.Epoch:
 		return reconcile.NoEvidence, "", 0
 	case a.Confirmed && a.Lacks:
 		return reconcile.Missing, "", 0
@@ -95,18 +95,18 @@ type Witness struct {
 	Corrupt bool // it has known corruption, which may be newer than the last comparison
 }
 
-// vouches reports whether the replica may confirm anything in a leader epoch.
-func (w Witness) vouches(epoch batch.Epoch) bool {
+// canConfirm reports whether the replica may confirm anything in a leader epoch.
+func (w Witness) canConfirm(epoch batch.Epoch) bool {
 	return w.Role != nil && w.Role.Leads() && w.Role.Epoch == epoch && !w.Corrupt
 }
 
 // Confirm answers an Inquiry about a partition that this broker leads. It starts a comparison, and does not wait.
 func (c *Core) Confirm(now time.Time, r rpc.Replacement, local Witness) (a rpc.Confirmation) {
 	var since time.Time
-	a.Ticket, since = c.redeem(r.Ticket, now)
+	a.Ticket, since = c.resolveTicket(r.Ticket, now)
 	p := decisions.Partition{Topic: r.Topic, Index: r.Index}
 	at, _ := c.replicas(p)
-	if !local.vouches(r.Epoch) || at.Leader != c.node || at.Epoch != r.Epoch {
+	if !local.canConfirm(r.Epoch) || at.Leader != c.node || at.Epoch != r.Epoch {
 		return a
 	}
 

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 )
 
-// runInquiries settles the pending copies, until ctx ends.
+// runInquiries asks the leaders about the pending copies, until ctx ends.
 func (v *Verifier) runInquiries(ctx context.Context) {
 	for signal(nil).wait(ctx, tickInterval) {
 		var due []Inquiry

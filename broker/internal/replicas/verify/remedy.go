@@ -19,8 +19,8 @@ type finding struct {
 	resolved bool     // all replicas have agreed since
 }
 
-func differenceOf(term decisions.Leadership, o *outcome) rpc.Difference {
-	return rpc.Difference{Topic: term.Topic, Index: term.Index, Epoch: term.Epoch, Leader: o.at.Leader, Majority: o.Majority(o.at)}
+func differenceOf(leadership decisions.Leadership, o *outcome) rpc.Difference {
+	return rpc.Difference{Topic: leadership.Topic, Index: leadership.Index, Epoch: leadership.Epoch, Leader: o.at.Leader, Majority: o.Majority(o.at)}
 }
 
 // Learn takes a difference that the leader has announced.

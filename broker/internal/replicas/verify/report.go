@@ -19,7 +19,7 @@ func (v *Verifier) Verify(ticket string, topics []string) (next string, all []st
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	now := time.Now()
-	next, since := v.core.redeem(ticket, now)
+	next, since := v.core.resolveTicket(ticket, now)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
 		topic := v.o.Topics.Store().Image().Topics.Get(name)
 		for n := 0; topic != nil && n < topic.Partitions; n++ {
@@ -57,12 +57,12 @@ func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s s
 	return s, true
 }
 
-// runVouching tells the controller which reassignments may complete, and repeats that until they have. A controller of an
+// reportVerified tells the controller which reassignments may complete, and repeats that until they have. A controller of an
 // older release rejects the call, and does not wait for it.
-func (v *Verifier) runVouching(ctx context.Context) {
-	for v.vouchWake.wait(ctx, tickInterval) {
+func (v *Verifier) reportVerified(ctx context.Context) {
+	for v.verifiedWake.wait(ctx, tickInterval) {
 		var all rpc.Verifications
-		v.with(func(c *Core, _ time.Time) { all = c.Vouched() })
+		v.with(func(c *Core, _ time.Time) { all = c.Verified() })
 		for some := range slices.Chunk(all, rpc.MaxVerifications) {
 			ctx, cancel := context.WithTimeout(ctx, callTimeout)
 			_ = v.o.Peers.CallController(ctx, rpc.CallVerified, some, new(rpc.Empty))

@@ -37,8 +37,8 @@ func (r Result) Majority(at meta.Replicas) []int32 {
 	return nil
 }
 
-// Vouches reports whether a reassignment may delete the other replicas and keep those in staying (V5).
-func (r Result) Vouches(at meta.Replicas, staying []int32) bool {
+// AllowsRemoval reports whether a reassignment may delete the other replicas and keep those in staying (V5).
+func (r Result) AllowsRemoval(at meta.Replicas, staying []int32) bool {
 	if r.Differs() {
 		return contains(r.Majority(at), staying)
 	}

@@ -17,14 +17,14 @@ func inSync(brokers ...int32) meta.Replicas {
 }
 
 // V3 and V5
-func TestMajorityAndVouching(t *testing.T) {
+func TestMajorityAndRemoval(t *testing.T) {
 	moving := inSync(1, 2, 3, 4, 5)
 	moving.Adding = ids(4, 5)
 	for name, x := range map[string]struct {
 		r                 Result
 		at                meta.Replicas
 		majority, staying []int32
-		vouches           bool
+		verified          bool
 	}{
 		"two of three":               {Result{Groups: [][]int32{{1}, {2, 3}}}, inSync(1, 2, 3), ids(2, 3), ids(3), true},
 		"the minority would stay":    {Result{Groups: [][]int32{{1}, {2, 3}}}, inSync(1, 2, 3), ids(2, 3), ids(1, 2), false},
@@ -35,8 +35,8 @@ func TestMajorityAndVouching(t *testing.T) {
 		"a corrupt one would leave":  {Result{Groups: [][]int32{{1, 2}}, Corrupt: ids(3)}, inSync(1, 2, 3), ids(1, 2), ids(1), true},
 		"an unverified one may stay": {Result{Failed: map[int32]string{1: "down"}}, inSync(1, 2), nil, ids(1), false},
 	} {
-		if got := x.r.Majority(x.at); !slices.Equal(got, x.majority) || x.r.Vouches(x.at, x.staying) != x.vouches {
-			t.Errorf("%s: the majority is %v, want %v; want vouching %v", name, got, x.majority, x.vouches)
+		if got := x.r.Majority(x.at); !slices.Equal(got, x.majority) || x.r.AllowsRemoval(x.at, x.staying) != x.verified {
+			t.Errorf("%s: the majority is %v, want %v; want AllowsRemoval %v", name, got, x.majority, x.verified)
 		}
 	}
 }
@@ -102,7 +102,7 @@ var (
 func TestBackgroundSchedule(t *testing.T) {
 	x := &task{interval: 24 * time.Hour}
 	x.update(start, inSync(1, 2, 3), members{1: 1, 2: 1, 3: 1}, false)
-	now := start.Add(settleTime)
+	now := start.Add(quietPeriod)
 	if x.claim(now.Add(-time.Second), false) != nil || x.claim(now, true) != nil || x.claim(now, false) == nil {
 		t.Fatal("the first comparison is not due when the members have settled")
 	}
@@ -112,7 +112,7 @@ func TestBackgroundSchedule(t *testing.T) {
 	}
 	interrupted := x.run
 	x.update(now, inSync(1, 2, 3), members{1: 1, 2: 1, 3: 2}, false)
-	if _, open := <-interrupted.abandoned; open || x.claim(now.Add(settleTime), false).next != 0 {
+	if _, open := <-interrupted.abandoned; open || x.claim(now.Add(quietPeriod), false).next != 0 {
 		t.Fatal("the restart of a broker does not start the comparison over")
 	}
 	x.update(now, inSync(1, 2), members{1: 1}, true)
@@ -137,17 +137,17 @@ func TestAwaitedSchedule(t *testing.T) {
 
 	now := start.Add(time.Second)
 	at.Removing = ids(1)
-	if x.update(now, at, m, false); x.vouches() || x.claim(now, true).next != 0 {
+	if x.update(now, at, m, false); x.verified() || x.claim(now, true).next != 0 {
 		t.Fatal("a reassignment relies on an earlier comparison")
 	}
 	x.finish(now, Result{Groups: [][]int32{{1, 2}}, Corrupt: ids(3)}, false)
-	if x.vouches() || x.claim(now, true) != nil || x.claim(now.Add(minBackoff), true) == nil {
+	if x.verified() || x.claim(now, true) != nil || x.claim(now.Add(minBackoff), true) == nil {
 		t.Fatal("a corrupt replica is not compared again after a backoff")
 	}
-	if x.finish(now, agreed, false); !x.vouches() {
+	if x.finish(now, agreed, false); !x.verified() {
 		t.Fatal("the reassignment is not verified")
 	}
-	if x.update(now, at, members{1: 1, 2: 1, 3: 2}, false); x.vouches() {
+	if x.update(now, at, members{1: 1, 2: 1, 3: 2}, false); x.verified() {
 		t.Error("it stays verified although a broker has restarted")
 	}
 }
@@ -170,8 +170,8 @@ func TestDifferenceOutlastsOneSide(t *testing.T) {
 		delete(m, 3)
 		task.update(start, at, m, false)
 		task.claim(start, true)
-		if task.finish(start, Result{Groups: x.groups[:1]}, false); task.differs != x.differs || task.vouches() == x.differs {
-			t.Errorf("%s: differs %v, vouches %v", name, task.differs, task.vouches())
+		if task.finish(start, Result{Groups: x.groups[:1]}, false); task.differs != x.differs || task.verified() == x.differs {
+			t.Errorf("%s: differs %v, verified %v", name, task.differs, task.verified())
 		}
 	}
 }

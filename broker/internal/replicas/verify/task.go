@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// settleTime is how long the members of a partition must stay the same before the background compares them. A rolling
+	// quietPeriod is how long the members of a partition must stay the same before the background compares them. A rolling
 	// restart then causes one comparison, and a broker that returns with an old disk is found soon.
-	settleTime = 5 * time.Minute
+	quietPeriod = 5 * time.Minute
 	// requestLifetime is how long after the admin client's last request a comparison for it continues.
 	requestLifetime = 15 * time.Second
 	// After a result that is not clean, the next comparison follows after minBackoff, which doubles each time. A
@@ -72,7 +72,7 @@ type task struct {
 // Run is a Comparison in progress. Only the goroutine of its kind, awaited or not, uses the Comparison.
 type Run struct {
 	*Comparison
-	Term decisions.Leadership
+	Leadership decisions.Leadership
 
 	awaited   bool
 	began     time.Time
@@ -101,7 +101,7 @@ func (t *task) update(now time.Time, at meta.Replicas, m members, suspect bool) 
 		if suspect || t.differs {
 			t.due = now
 		} else if t.interval > 0 {
-			t.due = now.Add(min(settleTime, t.interval))
+			t.due = now.Add(min(quietPeriod, t.interval))
 		}
 		// A difference ends when only its majority is left.
 		t.differs = t.differs && (t.majority == nil || !contains(t.majority, m.ids()))
@@ -140,17 +140,17 @@ func (t *task) request(now, since time.Time) {
 // answers reports whether the last awaited comparison began at or after a time.
 func (t *task) answers(since time.Time) bool { return t.last != nil && !t.last.began.Before(since) }
 
-// vouches reports whether a reassignment may complete (V5). Replicas of an older release cannot be compared, and are
+// verified reports whether a reassignment may complete (V5). Replicas of an older release cannot be compared, and are
 // trusted. A difference without a majority blocks the reassignment even after one side has left the ISR.
-func (t *task) vouches() bool {
+func (t *task) verified() bool {
 	return !t.reassigning.IsZero() && t.answers(t.reassigning) && (!t.differs || t.majority != nil) &&
-		t.last.Vouches(t.at, placement.Without(t.members.ids(), t.at.Removing...))
+		t.last.AllowsRemoval(t.at, placement.Without(t.members.ids(), t.at.Removing...))
 }
 
 // claim returns the run whose next step is due, if it is of the given kind. It starts and abandons runs as needed.
 func (t *task) claim(now time.Time, awaited bool) *Run {
 	requested := now.Sub(t.polled) < requestLifetime && !t.answers(t.requested)
-	if awaited != (requested || (!t.reassigning.IsZero() && !t.vouches())) {
+	if awaited != (requested || (!t.reassigning.IsZero() && !t.verified())) {
 		return nil
 	}
 	if t.run != nil && t.run.awaited != awaited {
@@ -170,7 +170,7 @@ func (t *task) claim(now time.Time, awaited bool) *Run {
 }
 
 func (t *task) start(now time.Time, awaited bool, from batch.Offset) {
-	t.run = &Run{Comparison: NewComparison(t.members.ids(), from), Term: decisions.Leadership{Partition: t.partition, Epoch: t.at.Epoch},
+	t.run = &Run{Comparison: NewComparison(t.members.ids(), from), Leadership: decisions.Leadership{Partition: t.partition, Epoch: t.at.Epoch},
 		awaited: awaited, began: now, abandoned: make(chan struct{})}
 }
 

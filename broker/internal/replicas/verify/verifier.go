@@ -56,7 +56,7 @@ type Verifier struct {
 	awaited, background lane
 	followWake          signal
 	remedyWake          signal
-	vouchWake           signal
+	verifiedWake        signal
 	readBytes           atomic.Int64
 	moves               replication.Throttle // limits the local reads for all reassignments together
 
@@ -95,7 +95,7 @@ func (s signal) wait(ctx context.Context, timeout time.Duration) bool {
 func New(o Options) *Verifier {
 	newLane := func() lane { return lane{make(signal, 1), make(chan struct{}, 1)} }
 	return &Verifier{o: o, core: NewCore(o.Node, o.Interval, time.Now()), awaited: newLane(), background: newLane(),
-		followWake: make(signal, 1), remedyWake: make(signal, 1), vouchWake: make(signal, 1)}
+		followWake: make(signal, 1), remedyWake: make(signal, 1), verifiedWake: make(signal, 1)}
 }
 
 // Run works until ctx ends.
@@ -106,7 +106,7 @@ func (v *Verifier) Run(ctx context.Context) {
 	wg.Go(func() { v.runLane(ctx, true) })
 	wg.Go(func() { v.runLane(ctx, false) })
 	wg.Go(func() { v.runRemedies(ctx) })
-	wg.Go(func() { v.runVouching(ctx) })
+	wg.Go(func() { v.reportVerified(ctx) })
 	wg.Go(func() { v.runInquiries(ctx) })
 	wg.Go(func() { v.runWitnesses(ctx) })
 	for v.follow(); v.followWake.wait(ctx, time.Hour); {
@@ -169,10 +169,10 @@ func (v *Verifier) step(ctx context.Context, r *Run) {
 
 	// If the replica is offline, or has yet to take its role or to learn the high watermark, the run backs off as after
 	// two failures.
-	topic, p := v.local(r.Term.Partition)
+	topic, p := v.local(r.Leadership.Partition)
 	failures := 2
-	if p != nil && p.Epoch() == r.Term.Epoch && !settling(p) {
-		size := stepBytes(v.rate(r.Term.Partition, r.awaited))
+	if p != nil && p.Epoch() == r.Leadership.Epoch && !awaitsHighWatermark(p) {
+		size := stepBytes(v.rate(r.Leadership.Partition, r.awaited))
 		request, more := r.Next(boundsOf(topic, p, size), rand.Uint64())
 		if !more {
 			v.finish(ctx, r, topic)
@@ -185,11 +185,11 @@ func (v *Verifier) step(ctx context.Context, r *Run) {
 	}
 }
 
-// settling reports whether a new leader is about to learn the high watermark. Until then, a comparison would omit
+// awaitsHighWatermark reports whether a new leader is about to learn the high watermark. Until then, a comparison would omit
 // committed records.
-func settling(p *partition.Partition) bool {
-	term, _ := partition.Leader{Partition: p}.Leadership()
-	return !term.Settled() && p.Role().HasMinISR()
+func awaitsHighWatermark(p *partition.Partition) bool {
+	leadership, _ := partition.Leader{Partition: p}.Leadership()
+	return !leadership.Settled() && p.Role().HasMinISR()
 }
 
 // finish records the result of a run, and tells the replicas of a difference.
@@ -200,7 +200,7 @@ func (v *Verifier) finish(ctx context.Context, r *Run, topic *topics.Topic) {
 			f = c.Finish(now, r, topic.Compacted())
 		}
 	})
-	log := v.o.Logger.With("partition", nameOf(topic.Topic, r.Term.Index), "result", f.Result, "detail", f.Detail)
+	log := v.o.Logger.With("partition", nameOf(topic.Topic, r.Leadership.Index), "result", f.Result, "detail", f.Detail)
 	switch {
 	case f.News && f.Difference.Majority != nil:
 		log.Error("in-sync replicas have different contents; the minority will be set aside and copied again")
@@ -210,8 +210,8 @@ func (v *Verifier) finish(ctx context.Context, r *Run, topic *topics.Topic) {
 	case f.Resolved:
 		log.Info("the in-sync replicas agree again")
 	}
-	if f.Vouches {
-		v.vouchWake.send()
+	if f.Verified {
+		v.verifiedWake.send()
 	} else if f.Reassigning {
 		log.Warn("a reassignment keeps its old replicas until those that stay are verified")
 	}

@@ -193,7 +193,7 @@ func awaitHighWatermark(r *request, p *partition.Partition) (err error) {
 	if lead.Settled() {
 		return nil
 	}
-	r.wait(func(ctx context.Context) { err = lead.Settle(ctx) })
+	r.wait(func(ctx context.Context) { err = lead.AwaitSettled(ctx) })
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnsettled, err)
 	}

@@ -38,7 +38,7 @@ func (f *pendingFetch) awaitSettled(ctx context.Context) error {
 	for _, p := range f.unsettled {
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, f.settleWait(p))
-		_ = partition.Leader{Partition: p}.Settle(limited) // the next read reports a failure
+		_ = partition.Leader{Partition: p}.AwaitSettled(limited) // the next read reports a failure
 		cancel()
 		f.settleWaited += time.Since(began)
 	}

@@ -113,7 +113,7 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 
 // A blocked replica has its own reason. A corrupt one delays readiness only while its replacement may be about to begin.
 func TestBlockedReplicasAreNotCatchingUp(t *testing.T) {
-	b := topics.Blocked{Corrupt: []string{"a-0", "b-0"}, NoRoom: []string{"c-0"}, LeaderUnreadable: []string{"d-0"}}
+	b := topics.Blocked{Corrupt: []string{"a-0", "b-0"}, NoSpace: []string{"c-0"}, LeaderUnreadable: []string{"d-0"}}
 	for uptime, want := range map[time.Duration]int{0: 3, replacementGrace: 4} {
 		if got := stuckReplicas([]string{"a-0"}, b, uptime); got != want {
 			t.Errorf("%v after the start, %d replicas are stuck, want %d", uptime, got, want)

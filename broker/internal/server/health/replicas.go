@@ -30,7 +30,7 @@ const replacementGrace = 30 * time.Second
 
 // stuckReplicas counts the replicas outside the ISR that are not catching up, and so do not keep a broker from being ready.
 func stuckReplicas(conflicts []string, b topics.Blocked, uptime time.Duration) int {
-	stuck := slices.Concat(conflicts, b.NoRoom, b.LeaderUnreadable)
+	stuck := slices.Concat(conflicts, b.NoSpace, b.LeaderUnreadable)
 	if uptime >= replacementGrace {
 		stuck = append(stuck, b.Corrupt...)
 	}
@@ -44,8 +44,8 @@ func blockedReplicas(b topics.Blocked) (all []problem.Problem) {
 			" are corrupt, and stay out of the ISR until they are repaired or replaced; a replacement needs an intact leader " +
 			"and disk space for both copies; the broker's log has the details"})
 	}
-	if len(b.NoRoom) > 0 {
-		all = append(all, problem.Problem{Code: problem.ReplicaNeedsSpace, Message: "the replicas of " + text.Abridge(b.NoRoom, 5, ", ") +
+	if len(b.NoSpace) > 0 {
+		all = append(all, problem.Problem{Code: problem.ReplicaNeedsSpace, Message: "the replicas of " + text.Abridge(b.NoSpace, 5, ", ") +
 			" must be copied again, and stay out of the ISR until the disk has room for both copies; free some space, or reassign them"})
 	}
 	if len(b.LeaderUnreadable) > 0 {

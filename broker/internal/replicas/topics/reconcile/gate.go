@@ -47,8 +47,8 @@ const (
 	InDoubt             // they lack only later records, which the log had before a restart
 )
 
-// Settles returns the state that a pending copy gets with this evidence (G1).
-func (e Evidence) Settles() enginectl.CopyState {
+// CopyState returns the state that a pending copy gets with this evidence (G1).
+func (e Evidence) CopyState() enginectl.CopyState {
 	switch e {
 	case Elsewhere:
 		return enginectl.NoCopy
