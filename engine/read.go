@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -11,6 +12,17 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
+
+// This file holds the read path. Log.Read tries the sources below in order, each once, and the first that serves the
+// read ends it:
+//
+//	fromMemory            a small read of the newest batches, or batches that direct writes have left in their cache
+//	fromPending           writes pending batches to their segment; it serves them only if that write fails
+//	fromRecentRange       the newest batches in the page cache, whose positions are known without a search
+//	fromSegmentAndMemory  a segment up to the cached direct writes, and then those
+//	fromSegment           a segment, through the page cache or from the disk (read_cold.go); it always answers
+//
+// Only fromPending writes, and only the last two read the disk.
 
 // Read returns whole stored batches, starting with the one that holds from. It returns at most maxBytes, but at least
 // one batch, and only batches entirely below end. Pass the high watermark as end; it is capped at FlushedEnd. If from
@@ -29,186 +41,263 @@ func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
 	return s, err
 }
 
-func (l *Log) read(from, end batch.Offset, maxBytes int) (Span, error) {
+// readSources are the sources of a read, cheapest first. A source declines by returning an empty Span and no error. Each
+// takes the readOp by value, because a pointer would escape to the heap.
+var readSources = [...]func(readOp) (Span, error){
+	readOp.fromMemory,
+	readOp.fromPending,
+	readOp.fromRecentRange,
+	readOp.fromSegmentAndMemory,
+	readOp.fromSegment,
+}
+
+// read returns the result of the first source that serves the read or fails. If there is nothing to read, the result is
+// the empty Span of the last source, which says where an offset gap ends.
+func (l *Log) read(from, end batch.Offset, maxBytes int) (s Span, err error) {
 	r := readOp{l: l, from: from, end: end, maxBytes: maxBytes}
-	s, ok, behind := r.verifiedRecent()
-	if behind {
-		if err := l.writePending(); err != nil && r.isPending() { // check again: another goroutine may have written it
-			return r.copyPending(err)
+	for _, source := range readSources {
+		s, err = source(r)
+		if s.size > 0 || err != nil {
+			break
 		}
-		r.end = s.next
-		s, ok, _ = r.verifiedRecent()
-		r.end = end
-	}
-	if ok {
-		return s, nil
-	}
-	if s, err := r.fileThenCache(); err != nil || s.size > 0 {
-		return s, err
-	}
-	s, err := r.file()
-	if err == nil && r.hasPending(&s) && l.writePending() == nil {
-		s.Release()
-		return r.file()
 	}
 	return s, err
 }
 
-// readOp is a Read in progress.
+// readOp holds the arguments of a Read.
 type readOp struct {
 	l         *Log
 	from, end batch.Offset
 	maxBytes  int
-	sums      segment.Sums // of the segment in the Span that recent has returned
-	segment   batch.Offset // the base of the segment in the Span that file has returned
 }
 
-// file serves the read from the segments.
-func (r *readOp) file() (Span, error) {
-	for at := r.from; ; {
-		w, err := r.l.segments.window(at, r.end)
-		if err != nil || w.seg == nil {
-			return Span{next: max(r.from, w.end)}, err
-		}
-		r.segment = w.seg.Base
-		span, err := w.span(at, r.maxBytes)
-		if err != nil && w.segment.quarantineError(err) {
-			continue // the batches before the corruption can be served
-		}
-		if err != nil || span.size > 0 {
-			return span, err
-		}
-		at = w.next // an offset gap extends to the end of this segment; w.next is above at
-	}
-}
-
-// hasPending reports whether writing the pending batches would extend a span read from a segment: the next batch is
-// flushed and belongs to the same segment, or the span is empty and a flushed batch follows an offset gap.
-func (r *readOp) hasPending(s *Span) bool {
-	l := r.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.size == 0 {
-		return r.from < l.core.Written && l.core.Written < min(r.end, l.core.Flushed)
-	}
-	i, ok := l.recent.Find(s.next)
-	if !ok {
-		return false
-	}
-	b := l.recent.Get(i)
-	return b.Next <= min(r.end, l.core.Flushed) && b.Segment == r.segment && s.size+int(b.Size) <= r.maxBytes
-}
-
-// verifiedRecent is recent, but ok is false for bytes in a segment that have left the page cache or fail their check.
-// file then reads them, or finds out why.
-func (r *readOp) verifiedRecent() (s Span, ok, behind bool) {
-	if s, ok, behind = r.recent(); !ok || s.seg == nil {
-		return s, ok, behind
-	}
-	end := s.pos + int64(s.size)
-	if _, _, paged := s.File(); paged && s.hot == nil && !r.sums.Cached(s.pos, end) || r.sums.CheckCold(s.pos, end) != nil {
-		s.Release()
-		return Span{}, false, false
-	}
-	return s, true, behind
-}
-
-// recent serves the read from the newest batches, without I/O. ok is false if from is not among them. behind reports
-// that some are still pending and too large to serve from memory; s.next is then their end.
-func (r *readOp) recent() (s Span, ok, behind bool) {
+// fromMemory serves the read from the engine's caches, without a system call.
+func (r readOp) fromMemory() (Span, error) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r.from < l.core.Start || l.core.Closed() {
-		return s, false, r.isPendingLocked()
+		return Span{}, nil // fromSegment reports the error.
 	}
 	end := min(r.end, l.core.Flushed) // E3
-	first, ok := l.recent.Find(r.from)
-	if !ok {
-		if len(l.recent.Direct) > 0 {
-			s = spanOf(l.recent.Direct, r.from, end, r.maxBytes)
+
+	// The page cache lacks batches that were written directly, so their cache serves a read of any size.
+	first, isRecent := l.recent.Find(r.from)
+	if !isRecent {
+		if len(l.recent.Direct) == 0 {
+			return Span{}, nil
 		}
-		return s, s.size > 0, r.isPendingLocked()
+		return spanOf(l.recent.Direct, r.from, end, r.maxBytes), nil
 	}
-	head := l.recent.Get(first)
-	last := first
-	for i := first; i < l.recent.Len(); i++ {
-		b := l.recent.Get(i)
-		if b.Next > end || b.Segment != head.Segment || i > first && s.size+int(b.Size) > r.maxBytes {
-			break
-		}
-		behind = behind || b.Base >= l.core.Written
-		s.size += int(b.Size)
-		s.next, last = b.Next, i
+
+	// Above hotBytes, sending from the page cache is cheaper than copying from memory.
+	run := r.recentRun(first, end)
+	if run.size == 0 || run.size > hotBytes {
+		return Span{}, nil
 	}
-	for i := len(l.segments.list) - 1; i >= 0 && s.size > 0; i-- {
-		if p := l.segments.list[i]; p.seg.Base == head.Segment && len(p.corrupt) == 0 {
-			l.segments.pin(&s, first, last)
-			if behind || s.hot != nil {
-				return s, s.hot != nil, s.hot == nil
-			}
-			p.seg.Acquire()
-			s.seg, s.pos, r.sums = p.seg, head.Position, p.seg.Sums()
-			return s, true, false
+	pinned := hots.Get().(*tail.Pinned)
+	for i := first; i <= run.last; i++ {
+		if !pinned.Pin(l.recent.Get(i).Ref) { // The cache has evicted the batch, or never had it.
+			releaseHot(pinned)
+			return Span{}, nil
 		}
 	}
-	return Span{next: s.next}, false, behind
+	return Span{size: run.size, next: run.next, hot: pinned}, nil
 }
 
-// isPendingLocked reports whether the batch at from is flushed but not yet in its segment. The caller holds the log's
-// lock.
-func (r *readOp) isPendingLocked() bool {
-	return r.from >= r.l.core.Written && r.from < r.l.core.Flushed
-}
-
-func (r *readOp) isPending() bool {
-	r.l.mu.Lock()
-	defer r.l.mu.Unlock()
-	return r.isPendingLocked()
-}
-
-// copyPending serves the read by copying pending batches that can no longer be written because the disk has failed
-// (E4). It returns why if from is not among them.
-func (r *readOp) copyPending(why error) (s Span, err error) {
+// fromPending writes the log's pending batches to their segments if the read may reach them, because the later sources
+// read only segments. If the write fails, it serves a copy of them, so that flushed data stays readable (E4).
+func (r readOp) fromPending() (Span, error) {
 	l := r.l
+	if !r.reachesPending() {
+		return Span{}, nil
+	}
+	failure := l.writePending()
+	if failure == nil {
+		return Span{}, nil
+	}
+
+	// The segments can still serve a read that starts in them. Another goroutine may also have written the batches.
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if r.from < l.core.Written {
+		return Span{}, nil
+	}
+
 	end := min(r.end, l.core.Flushed) // E3
 	var bytes []byte
+	var next batch.Offset
 	for i := range l.unwritten {
 		b := l.unwritten[i].b
 		if b.NextOffset() <= r.from {
 			continue
 		}
-		if b.NextOffset() > end || len(bytes) > 0 && len(bytes)+len(b) > r.maxBytes {
+		if b.NextOffset() > end || (len(bytes) > 0 && len(bytes)+len(b) > r.maxBytes) {
 			break
 		}
 		bytes = append(bytes, b...)
-		s.next = b.NextOffset()
+		next = b.NextOffset()
 	}
 	if len(bytes) == 0 {
-		return Span{next: r.from}, why
+		return Span{next: r.from}, failure
 	}
-	s.size = len(bytes)
-	s.hot = hots.Get().(*tail.Pinned)
-	s.hot.Bufs = append(s.hot.Bufs, bytes)
+	return MemorySpan(next, bytes), nil
+}
+
+// reachesPending reports whether the read may want a batch that is flushed, but not yet in its segment. It may err
+// towards true, which only writes those batches a little early.
+func (r readOp) reachesPending() bool {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	end := min(r.end, l.core.Flushed)
+	if r.from < l.core.Start || max(r.from, l.core.Written) >= end {
+		return false
+	}
+	if r.from >= l.core.Written {
+		return true
+	}
+	if l.core.Closed() {
+		return false
+	}
+
+	// The read starts in a segment. It reaches the pending batches unless the segments can fill it, and the index
+	// gives a lower bound of what they hold from there on.
+	later := l.segments.list[l.segments.indexOf(r.from):]
+	stored := -later[0].seg.CeilingOffset(r.from)
+	for _, p := range later {
+		stored += p.seg.Size()
+		if stored >= int64(max(r.maxBytes, 1)) {
+			return false
+		}
+	}
+	return true
+}
+
+// fromRecentRange serves the newest batches as a range of their segment, for sendfile. It declines if the bytes have left
+// the page cache or fail their checksums. fromSegment then reads them from the disk, or finds the corruption.
+func (r readOp) fromRecentRange() (Span, error) {
+	s, sums := r.recentRange()
+	if s.size == 0 {
+		return Span{}, nil
+	}
+	end := s.pos + int64(s.size)
+	_, _, hasPageCache := s.File()
+	if (hasPageCache && !sums.Cached(s.pos, end)) || sums.CheckCold(s.pos, end) != nil {
+		s.Release()
+		return Span{}, nil
+	}
 	return s, nil
 }
 
-// pin attaches a span's cached bytes, if the span is small and fully cached. The caller holds mu.
-func (x *segmentList) pin(s *Span, first, last int) {
-	l := x.l
-	if s.size > hotBytes {
-		return
+// recentRange returns the unverified range of a segment that holds the wanted recent batches, and its checksums.
+func (r readOp) recentRange() (s Span, sums segment.Sums) {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, isRecent := l.recent.Find(r.from)
+	if !isRecent || r.from < l.core.Start || l.core.Closed() {
+		return s, sums
 	}
-	h := hots.Get().(*tail.Pinned)
-	for i := first; i <= last; i++ {
-		if !h.Pin(l.recent.Get(i).Ref) {
-			releaseHot(h)
-			return
+	run := r.recentRun(first, min(r.end, l.core.Written)) // Written is at most Flushed (E3).
+	if run.size == 0 {
+		return s, sums
+	}
+	run.seg.Acquire()
+	return Span{seg: run.seg, pos: l.recent.Get(first).Position, size: run.size, next: run.next}, run.seg.Sums()
+}
+
+// recentRun is the entries of Log.recent that answer a read. They are consecutive batches of one segment.
+type recentRun struct {
+	seg  *segment.Segment
+	last int // index in Log.recent
+	size int // bytes; 0 if there is no run
+	next batch.Offset
+}
+
+// recentRun selects the recent batches from index first on that lie below end and fit the read. It selects none of a
+// segment that has a quarantined range, because only fromSegment keeps clear of those. The caller holds the log's lock.
+func (r readOp) recentRun(first int, end batch.Offset) (run recentRun) {
+	l := r.l
+	base := l.recent.Get(first).Segment
+	for i := first; i < l.recent.Len(); i++ {
+		b := l.recent.Get(i)
+		if b.Next > end || b.Segment != base || (i > first && run.size+int(b.Size) > r.maxBytes) {
+			break
+		}
+		run.size += int(b.Size)
+		run.next, run.last = b.Next, i
+	}
+	if run.size == 0 {
+		return run
+	}
+
+	// The segment is nearly always the last one.
+	for _, p := range slices.Backward(l.segments.list) {
+		if p.seg.Base == base && len(p.corrupt) == 0 {
+			run.seg = p.seg
+			return run
 		}
 	}
-	s.hot = h
+	return recentRun{}
+}
+
+// fromSegmentAndMemory reads a segment only up to the direct writes that are still cached, and continues with those.
+// The page cache lacks them, so a consumer near the end of the log would otherwise take the disk from the producers for
+// bytes that are in memory.
+func (r readOp) fromSegmentAndMemory() (Span, error) {
+	l, stored := r.l, r
+	l.mu.Lock()
+	stored.end = l.recent.Direct.FirstHeld(r.from, r.end)
+	truncations := l.ckpt.truncations
+	l.mu.Unlock()
+	if stored.end == r.end {
+		return Span{}, nil
+	}
+
+	s, err := stored.fromSegment()
+	if err != nil || s.next != stored.end {
+		return s, err
+	}
+
+	// The span has reached the cached batches. A range of the file cannot continue in memory, and by itself it may be
+	// tiny, so the last source reads the whole request from the segment.
+	if s.hot == nil {
+		s.Release()
+		return Span{}, nil
+	}
+
+	// After a truncation, the cache may hold other batches than those that followed the span.
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ckpt.truncations == truncations {
+		s.hot.Size = s.size
+		s.next = l.recent.Direct.Read(s.hot, s.next, min(r.end, l.core.Flushed), r.maxBytes)
+		s.size = s.hot.Size
+	}
+	return s, nil
+}
+
+// fromSegment serves the read from the first segment that has a wanted batch, and quarantines the corruption that it
+// finds.
+func (r readOp) fromSegment() (Span, error) {
+	for at := r.from; ; {
+		w, err := r.l.segments.window(at, r.end)
+		if err != nil || w.seg == nil {
+			return Span{next: max(r.from, w.end)}, err
+		}
+
+		span, err := w.span(at, r.maxBytes)
+		if err != nil && w.segment.quarantineError(err) {
+			continue // The next window ends before the corrupt range, or reports it if the read starts there.
+		}
+		if err != nil || span.size > 0 {
+			return span, err
+		}
+
+		// Compaction has left an offset gap up to the end of this segment. The loop ends, because w.next is above at.
+		at = w.next
+	}
 }
 
 // window is the byte range [floor, limit) of one segment that a read may examine without the log's lock.
@@ -238,8 +327,7 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	if w.end = end; from >= end {
 		return w, nil
 	}
-	i := sort.Search(len(x.list), func(i int) bool { return x.list[i].seg.Base > from }) - 1
-	i = max(i, 0)
+	i := x.indexOf(from)
 	p := x.list[i]
 	seg := p.seg
 	end, limit, err := p.servable(from, end, seg.Size())
@@ -254,6 +342,12 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	w.whole = w.next <= end
 	seg.Acquire()
 	return w, nil
+}
+
+// indexOf returns the index of the last segment that starts at or below offset, or 0. The caller holds the log's lock.
+func (x *segmentList) indexOf(offset batch.Offset) int {
+	above := sort.Search(len(x.list), func(i int) bool { return x.list[i].seg.Base > offset })
+	return max(above-1, 0)
 }
 
 // span finds the wanted batches. It passes the window's segment reference to the span, or releases it.

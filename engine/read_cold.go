@@ -32,37 +32,6 @@ func (l *Log) Prefetch(from, end batch.Offset, maxBytes int) (bytes int) {
 	return int(min(r.limit-w.floor, r.maxBytes))
 }
 
-// fileThenCache reads the segments only up to the direct writes that are still cached, and continues with those. The page
-// cache lacks them, so a consumer near the end of the log would otherwise take the disk from the producers for bytes that
-// are in memory. It returns an empty Span if it does not apply.
-func (r readOp) fileThenCache() (Span, error) {
-	l, end := r.l, r.end
-	l.mu.Lock()
-	r.end = l.recent.Direct.FirstHeld(r.from, end)
-	truncations := l.ckpt.truncations
-	l.mu.Unlock()
-	if r.end == end {
-		return Span{}, nil
-	}
-	s, err := r.file()
-	if err != nil || s.next != r.end {
-		return s, err
-	}
-	// A range of the file cannot continue in memory, and by itself it may be tiny.
-	if s.hot == nil {
-		s.Release()
-		return Span{}, nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ckpt.truncations == truncations {
-		s.hot.Size = s.size
-		s.next = l.recent.Direct.Read(s.hot, s.next, min(end, l.core.Flushed), r.maxBytes)
-		s.size = s.hot.Size
-	}
-	return s, nil
-}
-
 // coldRead is a Read from a window that needs the disk.
 type coldRead struct {
 	w        *window
