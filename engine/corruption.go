@@ -10,6 +10,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
+// This file quarantines the corrupt ranges that reads and the scrubber find, and repairs them from other replicas (E7).
+
 // Corruption is an offset range of a log that is corrupt or unreadable. The engine does not serve it until
 // Replica.Repair has restored it.
 type Corruption struct {
@@ -18,7 +20,7 @@ type Corruption struct {
 	Err         error        // the cause, with file and byte range
 
 	lo, hi int64 // the untrusted bytes of the segment; records below First may start before lo
-	after  int64 // the position of the first batch at or after Next; 0 if it is unknown
+	after  int64 // the position of the first batch at or after Next, or 0 if it is unknown
 
 	recurred bool // the segment was quarantined as a whole before, and verifying it did not remove the cause
 	failed   bool // a Repair found no intact copy
@@ -92,6 +94,9 @@ func (p *logSegment) readAt(b []byte, pos int64) error {
 // quarantine stops serving a range, and reports whether it was new. It truncates and deletes nothing (E7).
 func (p *logSegment) quarantine(d Corruption) (fresh bool) {
 	l := p.log
+
+	// A segment that has left the log is not served anyway. The log must forget its recent batches, because a read
+	// of cached direct writes does not look at the quarantined ranges.
 	l.mu.Lock()
 	known := !slices.Contains(l.segments.list, p) || slices.ContainsFunc(p.corrupt, d.sameRange)
 	if !known {
@@ -100,6 +105,7 @@ func (p *logSegment) quarantine(d Corruption) (fresh bool) {
 		l.recent.Clear()
 	}
 	l.mu.Unlock()
+
 	if !known {
 		l.e.count.corrupt.Add(1)
 		l.e.o.Logger.Error("corrupt records are not served until they are repaired; check the disk",
@@ -153,12 +159,18 @@ func (r replicaControl) Repair(sources ...Source) (written int64, err error) {
 	op := repairOp{l: l, sources: append([]Source{own}, sources...)}
 	all := l.segments.acquireAll()
 	defer release(all)
+
 	for _, p := range all {
 		l.mu.Lock()
 		corrupt := p.outstanding()
 		l.mu.Unlock()
 		for _, d := range corrupt {
-			if failed := op.repair(p, d); failed != nil && l.segments.has(p) && !p.noteFailure(d, failed) {
+			// A failure does not count if the segment has left the log meanwhile, or nothing needs the range any more.
+			failed := op.repair(p, d)
+			if failed == nil || !l.segments.has(p) {
+				continue
+			}
+			if abandoned := p.noteFailure(d, failed); !abandoned {
 				err = errors.Join(err, fmt.Errorf("offsets [%d, %d): %w", d.First, d.Next, failed))
 			}
 		}
@@ -178,9 +190,13 @@ type repairOp struct {
 
 // repair patches a quarantined range until it verifies, and then releases it.
 func (op *repairOp) repair(p *logSegment, d Corruption) error {
-	if d.recurred { // as when the file is too long: it would verify, and the next attempt to seal it would fail again
+	// The cause of a recurring quarantine is not in the checksummed bytes, as when the file is too long. The range would
+	// verify, and the next attempt to seal the segment would fail again.
+	if d.recurred {
 		return d.Err
 	}
+
+	// Each pass patches the first corrupt part, and the next pass verifies that patch from the disk.
 	for pos, patched := d.lo, int64(-1); ; {
 		sums := p.sums()
 		err := sums.Check(pos, d.hi)
@@ -195,6 +211,7 @@ func (op *repairOp) repair(p *logSegment, d Corruption) error {
 		if found.Lo <= patched {
 			return fmt.Errorf("the disk does not return the repaired bytes: %w", asCorrupt(err))
 		}
+
 		patch, err := sums.Patch(found)
 		if err != nil {
 			return fmt.Errorf("%w, because the segment's checksums are lost too: %w", ErrNoIntactCopy, err)
@@ -218,7 +235,8 @@ func (op *repairOp) assemble(patch *segment.Patch) []byte {
 		source int
 		from   batch.Offset
 	}
-	answers := map[query]run{}
+	answers := map[query]run{} // Each source is asked only once for each offset.
+
 	for first := range op.sources {
 		var batches []byte
 		for at, progress := patch.First, true; progress && int64(len(batches)) < patch.Size; {
@@ -230,7 +248,8 @@ func (op *repairOp) assemble(patch *segment.Patch) []byte {
 					r = validRun(op.sources[q.source](at, patch.Next), at)
 					answers[q] = r
 				}
-				if progress = r.next > at; progress {
+				progress = r.next > at
+				if progress {
 					batches, at = append(batches, r.batches...), r.next
 				}
 			}
@@ -275,6 +294,7 @@ func (op *repairOp) apply(p *logSegment, patch *segment.Patch, batches []byte) e
 	if !l.segments.has(p) {
 		return fmt.Errorf("%w: %s no longer has the segment", ErrClosed, l.name)
 	}
+
 	l.mu.Lock()
 	size, allocated := p.seg.Size(), p.seg.Allocated()
 	l.mu.Unlock()
@@ -301,10 +321,10 @@ func (p *logSegment) noteFailure(d Corruption, err error) (abandoned bool) {
 func (p *logSegment) releaseQuarantine(d Corruption) {
 	l := p.log
 	l.mu.Lock()
-	had := len(p.outstanding()) // a recount may have subtracted an abandoned range already
+	had := len(p.outstanding()) // A recount may already have subtracted an abandoned range.
 	p.corrupt = slices.DeleteFunc(p.corrupt, d.sameRange)
 	released := len(p.outstanding()) < had && slices.Contains(l.segments.list, p)
-	l.tasks.requestLocked(taskMaintain) // it may have to be sealed or compacted
+	l.tasks.requestLocked(taskMaintain) // The quarantine may have held up its seal or compaction.
 	l.mu.Unlock()
 	if released {
 		l.e.count.corrupt.Add(-1)
@@ -322,10 +342,13 @@ func (r replicaControl) Salvage(from, end batch.Offset, maxBytes int) []byte {
 		b, _ := span.AppendTo(nil) // empty after an error
 		return b
 	}
+
+	// Read refuses a quarantined or trimmed range, but single batches in it may be intact. The first segment counts even
+	// below the log start, because a checksum block may straddle that.
 	l.mu.Lock()
 	list := l.segments.list
 	i := sort.Search(len(list), func(i int) bool { return list[i].seg.Base > from }) - 1
-	if i < 0 { // the first segment counts even below the log start, because a block may straddle that
+	if i < 0 {
 		l.mu.Unlock()
 		return nil
 	}

@@ -19,6 +19,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
+// This file looks for corruption before a reader meets it. The verifier checks one log, and the scrubber runs it on all
+// logs in the background.
+
 // Verify checks every byte of every segment of the open logs, quarantines corrupt ranges, and returns all known ones.
 // If limit is not nil, Verify calls it before each read; it may block, and its error ends the verification and is
 // returned.
@@ -26,7 +29,8 @@ func (e *Engine) Verify(limit func(n int) error) ([]Corruption, error) {
 	var all []Corruption
 	for _, l := range e.catalog.open() {
 		found, err := l.Verify(limit)
-		if all = append(all, found...); err != nil {
+		all = append(all, found...)
+		if err != nil {
 			return all, err
 		}
 	}
@@ -53,6 +57,7 @@ func (v verifier) segments(from batch.Offset, done func(next batch.Offset)) erro
 	if err := v.l.writePending(); err != nil {
 		return err
 	}
+
 	all := v.l.segments.acquireAll()
 	for i, p := range all {
 		var err error
@@ -63,7 +68,9 @@ func (v verifier) segments(from batch.Offset, done func(next batch.Offset)) erro
 			err = v.segment(p)
 		}
 		_ = p.seg.Release() // read-only
-		if errors.Is(err, fault.ErrStopped) || err != nil && v.l.segments.has(p) {
+
+		// The error of a segment that has left the log meanwhile does not count.
+		if errors.Is(err, fault.ErrStopped) || (err != nil && v.l.segments.has(p)) {
 			release(all[i+1:])
 			return err
 		}
@@ -102,6 +109,7 @@ func (v verifier) segment(p *logSegment) error {
 // Files are opened by name, and the segment may be compacted, truncated or trimmed concurrently. A finding therefore
 // counts only if it recurs under the maintenance lock.
 func (v verifier) sideFiles(p *logSegment) error {
+	// The first check takes no lock, because nearly all files are intact.
 	l, stopped := v.l, false
 	found, err := v.checkSideFiles(p, func(n int) (err error) {
 		if v.limit != nil {
@@ -110,9 +118,11 @@ func (v verifier) sideFiles(p *logSegment) error {
 		stopped = err != nil
 		return err
 	})
-	if stopped || err == nil && len(found) == 0 {
+	if stopped || (err == nil && len(found) == 0) {
 		return err
 	}
+
+	// Check again under the lock, unless the log was dropped or the segment has lost its seal meanwhile.
 	c, ok := l.locks.lockMaintenance()
 	if !ok {
 		return nil
@@ -122,9 +132,10 @@ func (v verifier) sideFiles(p *logSegment) error {
 		return nil
 	}
 	found, err = v.checkSideFiles(p, c.limiter(pace.Seal))
-	if c.removed(p) { // trimmed away during the read, along with its files
+	if c.removed(p) { // A trim has removed the segment and its files during the read.
 		return nil
 	}
+
 	for _, d := range found {
 		l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name,
 			"path", d.Path, "err", d.Err)
@@ -150,6 +161,7 @@ func (v verifier) batches(p *logSegment) error {
 	v.l.mu.Unlock()
 	in := p.scan(sums, cold.Bypass)
 	defer in.close()
+
 	for pos := int64(0); pos < size; {
 		step := min(verifyStep, size-pos)
 		if v.limit != nil {
@@ -157,9 +169,10 @@ func (v verifier) batches(p *logSegment) error {
 				return err
 			}
 		}
+
 		err := in.check(pos, pos+step)
 		pos += step
-		if d := (*segment.Corruption)(nil); errors.As(err, &d) {
+		if d, ok := errors.AsType[*segment.Corruption](err); ok {
 			p.quarantine(p.corruptionOf(d))
 			pos, err = d.Resume, nil
 		}
@@ -240,7 +253,7 @@ func (x *scrubber) load() (r scrubPosition, wait time.Duration) {
 		e.scrubber.save(&r)
 	}
 	ago, ok := since(r.ended, now)
-	if !ok { // the clock was or is wrong
+	if !ok { // The last pass has an impossible time, so the clock was or is wrong.
 		return r, 0
 	}
 	return r, max(e.o.ScrubInterval-ago, 0)
@@ -250,7 +263,7 @@ func (x *scrubber) load() (r scrubPosition, wait time.Duration) {
 func (x *scrubber) save(r *scrubPosition) {
 	e := x.e
 	if e.Err() == nil {
-		// any other error fails the volume
+		// Classify fails the volume for any other error.
 		_ = e.vol.Classify(disk.ReplaceFile(e.o.FS, path.Join(e.o.Dir, logdir.ScrubFile), r.line()))
 	}
 }
@@ -265,6 +278,8 @@ func (x *scrubber) scrub(r *scrubPosition) error {
 		}
 		return nil
 	}
+
+	// The order of the IDs is the same after a restart, so the saved position can resume the pass.
 	logs := e.catalog.open()
 	slices.SortFunc(logs, func(a, b *Log) int { return cmp.Compare(a.id, b.id) })
 	noted := e.vol.Elapsed()
@@ -289,6 +304,7 @@ func (x *scrubber) scrub(r *scrubPosition) error {
 		}
 		all = errors.Join(all, err)
 	}
+
 	*r = scrubPosition{ended: e.vol.SteadyTime()}
 	e.scrubber.save(r)
 	return all

@@ -300,7 +300,8 @@ func (r readOp) fromSegment() (Span, error) {
 	}
 }
 
-// window is the byte range [floor, limit) of one segment that a read may examine without the log's lock.
+// window is the byte range [floor, limit) of one segment that a read may examine without the log's lock. The index is
+// sparse, so the read must still search the batch headers from the floor on.
 type window struct {
 	log     *Log
 	segment *logSegment
@@ -310,9 +311,11 @@ type window struct {
 	limit   int64            // end of the readable bytes
 	next    batch.Offset     // offset after the last batch below limit
 	whole   bool             // every batch below limit is also below end
-	end     batch.Offset
+	end     batch.Offset     // the read returns only batches below this offset
 }
 
+// window returns the window on the segment that holds from. Its seg is nil if no batch in [from, end) is in a segment.
+// Errors: ErrClosed, ErrOffsetOutOfRange, and ErrCorrupt if from is quarantined.
 func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	l := x.l
 	l.mu.Lock()
@@ -323,10 +326,14 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	if from < l.core.Start || from > l.core.Next {
 		return w, fmt.Errorf("%w: %s holds [%d, %d), asked for %d", ErrOffsetOutOfRange, l.name, l.core.Start, l.core.Next, from)
 	}
+
 	end = min(end, l.core.Flushed, l.core.Written) // E3
-	if w.end = end; from >= end {
+	w.end = end
+	if from >= end {
 		return w, nil
 	}
+
+	// The window ends before the first quarantined range, and begins after those below from.
 	i := x.indexOf(from)
 	p := x.list[i]
 	seg := p.seg
@@ -335,7 +342,8 @@ func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 		return w, err
 	}
 	w = window{log: l, segment: p, seg: seg, sums: seg.Sums(), floor: p.pastCorruption(seg.FloorOffset(from), from),
-		limit: limit, next: l.core.Written, whole: true, end: end}
+		limit: limit, next: l.core.Written, end: end}
+
 	if i+1 < len(x.list) {
 		w.next = min(w.next, x.list[i+1].seg.Base)
 	}
@@ -350,17 +358,20 @@ func (x *segmentList) indexOf(offset batch.Offset) int {
 	return max(above-1, 0)
 }
 
-// span finds the wanted batches. It passes the window's segment reference to the span, or releases it.
+// span finds and verifies the wanted batches. If the page cache lacks them, it first tries a cold read. It passes the
+// window's segment reference to the span, or releases it.
 func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 	r := w.coldRead(from, maxBytes)
 	if r.cursor != nil {
 		end := r.reach(r.cursor.Ceiling, r.maxBytes)
-		if s = r.span(); s.size == 0 {
-			// Read the range front to back. spanInFile begins with small reads at both ends, which defeat the kernel's
-			// readahead. It also meets any error again.
+		s = r.span()
+		if s.size == 0 {
+			// The cold read has declined, so this loads the range into the page cache from front to back. spanInFile
+			// begins with small reads at both ends, which would defeat the kernel's readahead. It reports any error.
 			_ = w.sums.CheckCold(w.floor, end)
 		}
 	}
+
 	if s.size == 0 {
 		s, err = w.spanInFile(from, maxBytes)
 		s.cold = r.cursor != nil
@@ -373,55 +384,64 @@ func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 
 // spanInFile finds and verifies the wanted batches through the page cache.
 func (w *window) spanInFile(from batch.Offset, maxBytes int) (s Span, err error) {
-	err = w.sums.CheckCold(w.floor, w.floor+1) // before Find brings unverified pages into the page cache
-	beside := w.beside(err, from, from+1)
-	if err != nil && !beside {
+	// CheckCold skips verified blocks that are still in the page cache. It must run before Find, which would load an
+	// evicted block and make it look cached.
+	err = w.sums.CheckCold(w.floor, w.floor+1)
+	nearCorruption := w.onlyNeighborsCorrupt(err, from, from+1)
+	if err != nil && !nearCorruption {
 		return Span{}, asCorrupt(err)
 	}
+
 	at, ok, err := w.seg.Find(from, w.floor, w.limit)
 	if err != nil || !ok {
-		return Span{}, w.nothing(err, from, at.Pos+at.Size+int64(maxBytes))
+		return Span{}, w.searchError(err, from, at.Pos+at.Size+int64(maxBytes))
 	}
-	if beside {
+	if nearCorruption {
 		return w.single(at, from)
 	}
+
+	// Find the end of the span. Only the last case has to read more headers.
 	s = Span{seg: w.seg, pos: at.Pos}
 	switch {
-	case at.Size >= int64(maxBytes) && at.Next <= w.end: // one batch, whose bounds are known
+	case at.Size >= int64(maxBytes) && at.Next <= w.end: // The first batch fills the read.
 		s.size, s.next = int(at.Size), at.Next
-	case w.whole && w.limit-at.Pos <= int64(maxBytes):
+	case w.whole && w.limit-at.Pos <= int64(maxBytes): // The rest of the window fits.
 		s.size, s.next = int(w.limit-at.Pos), w.next
-	default: // several, or none
+	default:
 		stop, next, err := w.boundary(at.Pos, at.Pos+int64(maxBytes))
 		if err != nil || stop == at.Pos {
-			return Span{}, w.nothing(err, from, at.Pos+at.Size+int64(maxBytes))
+			return Span{}, w.searchError(err, from, at.Pos+at.Size+int64(maxBytes))
 		}
 		s.size, s.next = int(stop-at.Pos), next
 	}
-	// from the floor on, because a corrupt header before the span could have misled Find
-	if err := w.sums.CheckCold(w.floor, s.pos+int64(s.size)); w.beside(err, from, s.next) {
+
+	// The check begins at the floor, because a corrupt header before the span could have misled Find.
+	err = w.sums.CheckCold(w.floor, s.pos+int64(s.size))
+	if w.onlyNeighborsCorrupt(err, from, s.next) {
 		return w.single(at, from)
-	} else if err != nil {
+	}
+	if err != nil {
 		return Span{}, asCorrupt(err)
 	}
 	return s, nil
 }
 
-// nothing returns the error of a search that failed with err or found no batch, having read no header beyond end. It
-// verifies the headers: a corrupt one may look like an offset gap, which the reader would skip.
-func (w *window) nothing(err error, from batch.Offset, end int64) error {
+// searchError explains a search that failed with err or found no batch, and that read no header beyond position end. It
+// verifies those headers, because a corrupt one may look like an offset gap, which the reader would skip. It returns nil
+// if the gap is real.
+func (w *window) searchError(err error, from batch.Offset, end int64) error {
 	if err != nil {
 		return asCorrupt(w.sums.Explain(err, w.floor, end+segment.WalkAhead))
 	}
 	return w.checkHeaders(from, min(end, w.limit))
 }
 
-// checkHeaders verifies the bytes from the floor up to end, and passes every corruption that is beside an offset. A
-// check stops at the first one, and a corrupt header may follow it.
+// checkHeaders verifies the bytes from the floor up to position end. It ignores corruption of the neighbors of offset
+// from, but it resumes after each such range, because a corrupt header may follow it.
 func (w *window) checkHeaders(from batch.Offset, end int64) error {
 	for pos := w.floor; ; {
 		err := w.sums.CheckCold(pos, end)
-		if !w.beside(err, from, from+1) {
+		if !w.onlyNeighborsCorrupt(err, from, from+1) {
 			return asCorrupt(err)
 		}
 		d, _ := errors.AsType[*segment.Corruption](err)
@@ -429,14 +449,14 @@ func (w *window) checkHeaders(from batch.Offset, end int64) error {
 	}
 }
 
-// beside reports whether err is corruption of neighboring batches outside [from, next) whose headers are intact, so
-// that the read can pass them. In a sealed segment that holds only for later batches.
-func (w *window) beside(err error, from, next batch.Offset) bool {
+// onlyNeighborsCorrupt reports whether err is corruption that does not prevent a read of [from, next). Later batches
+// never do. Earlier ones do, unless their headers are intact and the segment is not sealed.
+func (w *window) onlyNeighborsCorrupt(err error, from, next batch.Offset) bool {
 	if err == nil {
 		return false
 	}
 	var d *segment.Corruption
-	return errors.As(err, &d) && (d.First >= next || d.Next <= from && d.HeadersIntact && !w.seg.Sealed())
+	return errors.As(err, &d) && (d.First >= next || (d.Next <= from && d.HeadersIntact && !w.seg.Sealed()))
 }
 
 // single returns the span of one batch next to a corrupt one. It checks the batch by itself, because a block check
@@ -448,10 +468,12 @@ func (w *window) single(at segment.Location, from batch.Offset) (Span, error) {
 	if at.Next > w.end {
 		return Span{}, nil
 	}
+
 	b := batch.Batch(make([]byte, at.Size))
 	err := w.seg.ReadAt(b, at.Pos)
 	if err == nil {
-		if err = b.Check(); err != nil {
+		err = b.Check()
+		if err != nil {
 			err = fmt.Errorf("%w: %s at byte %d: %w", segment.ErrCorrupt, w.seg.Path, at.Pos, err)
 		}
 	}
@@ -461,26 +483,32 @@ func (w *window) single(at segment.Location, from batch.Offset) (Span, error) {
 	return Span{seg: w.seg, pos: at.Pos, size: len(b), next: at.Next}, nil
 }
 
-// boundary finds the end of the last batch that ends at or before want and below end, or of the one at pos.
+// boundary finds where a span that starts at pos stops, and the offset after it. The span has the batches that end at or
+// before position want, and at least one, but only batches below the window's end. stop is pos if there are none.
 func (w *window) boundary(pos, want int64) (stop int64, next batch.Offset, err error) {
+	// The walk starts at the last indexed batch that neither the byte limit nor the end offset precedes.
 	w.log.mu.Lock()
 	from := max(pos, w.seg.FloorPosition(min(want, w.limit)))
 	if !w.whole {
-		from = pos // the end offset may be reached before the byte limit
+		from = pos
 		if f := w.seg.FloorOffset(w.end - 1); f > pos && f <= want {
 			from = f
 		}
 	}
 	w.log.mu.Unlock()
+
 	stop = from
 	err = w.seg.Walk(from, w.limit, func(p int64, h batch.Batch, size int64) bool {
 		if (p+size > want && p > pos) || h.NextOffset() > w.end {
 			return false
 		}
 		stop, next = p+size, h.NextOffset()
-		return p+size < want && next < w.end // the bytes after the end may not be a batch
+		return p+size < want && next < w.end // The bytes after the end may not be a batch.
 	})
-	if stop == from && from > pos { // the floor batch itself does not fit; its header will not be verified
+
+	// If the first batch of the walk does not fit, the span stops before it. That batch's header is outside the span and
+	// will not be verified, so the next offset must come from the batch before it.
+	if stop == from && from > pos {
 		w.log.mu.Lock()
 		from = max(pos, w.seg.FloorPosition(stop-1))
 		w.log.mu.Unlock()

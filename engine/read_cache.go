@@ -9,17 +9,25 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// openCaches maps the tail caches and the memory for cold reads outside the Go heap. A page takes memory only when it is first used.
+// This file manages the memory that reads are served from: the caches of small and of large batches, which appends fill,
+// and the memory of cold reads.
+
+// openCaches maps that memory outside the Go heap. A page takes memory only when it is first used.
 func (e *Engine) openCaches() (err error) {
-	if e.cache, err = newCache(e.o.CacheBytes, min(e.o.CacheBytes/16, maxSmallChunk), false); err != nil {
+	e.cache, err = newCache(e.o.CacheBytes, min(e.o.CacheBytes/16, maxSmallChunk), false)
+	if err != nil {
 		return err
 	}
-	if e.large, err = newCache(e.o.LargeCacheBytes, min(e.o.LargeCacheBytes/8, maxLargeChunk)&^(disk.PageSize-1), true); err != nil {
-		e.io.noDirect.set(err) // the engine works without this one
-	}
 	e.cache.SetMinimum(minSmallCache)
-	e.cache.IgnoreLag() // the page cache has what a lagging reader needs
+	e.cache.IgnoreLag() // The page cache has what a lagging reader needs.
+
+	// Only direct writes need the cache of large batches, so the engine works without it.
+	e.large, err = newCache(e.o.LargeCacheBytes, min(e.o.LargeCacheBytes/8, maxLargeChunk)&^(disk.PageSize-1), true)
+	if err != nil {
+		e.io.noDirect.set(err)
+	}
 	e.large.SetMinimum(minLargeCache)
+
 	e.reader = cold.New(cold.Options{FS: e.o.FS, Bytes: int(max(e.o.ColdReadBytes, 0)), Direct: e.o.IO != "buffered",
 		Busy: e.noteCachesUsed})
 	return nil
@@ -38,13 +46,15 @@ func (e *Engine) trimCaches() {
 				return
 			}
 			small, large := e.cache.Trim(disk.ReleasePages), e.large.Trim(disk.ReleasePages)
-			if inUse = e.reader.Trim() || small || large; !inUse || period%prunePeriods == 0 {
+			inUse = e.reader.Trim() || small || large
+			if !inUse || period%prunePeriods == 0 {
 				e.pruneExtents()
 			}
 		}
 	}
 }
 
+// prunePeriods is how many seconds pass between two calls of pruneExtents while the caches are in use.
 const prunePeriods = 30
 
 // pruneExtents frees the references of idle logs to evicted batches.
@@ -70,6 +80,8 @@ func (e *Engine) closeCaches() {
 	e.reader.Close()
 }
 
+// newCache maps a cache, or returns a nil one, which holds nothing. A large cache lends its pages to sockets if the
+// kernel can replace them afterwards (E10).
 func newCache(bytes, chunkBytes int64, large bool) (*tail.Cache, error) {
 	if bytes <= 0 {
 		return nil, nil

@@ -9,21 +9,30 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// Reads of what the page cache lacks. Each of them may decline, for want of memory or because of an error or corruption.
-// The caller then reads through the page cache, which finds the cause.
+// This file holds the cold reads: those of bytes that the page cache lacks. window.span (read.go) takes these steps:
+//
+//	window.coldRead      asks whether the page cache has the range, and otherwise opens or resumes a cold.Cursor
+//	coldRead.span        loads the range into the engine's own memory, and selects the wanted batches from it
+//	coldRead.readAhead   starts to load the next range, and parks the cursor for the consumer's next fetch
+//
+// A cold read may decline, because memory is short or because it met an error or corruption. Its caller then reads
+// through the page cache, which finds the cause.
 
 // Prefetch starts the disk reads that Read with the same arguments would wait for, and returns about how many bytes that
 // Read will return if they are in a segment. A caller that gets a Cold span calls it for the other logs that it is about
 // to read, so that the disk works on all of them at once.
 func (l *Log) Prefetch(from, end batch.Offset, maxBytes int) (bytes int) {
+	// Read will take the cached direct writes from memory.
 	l.mu.Lock()
 	end = l.recent.Direct.FirstHeld(from, end)
 	l.mu.Unlock()
+
 	w, err := l.segments.window(from, end)
 	if err != nil || w.seg == nil {
 		return 0
 	}
 	defer func() { _ = w.seg.Release() }() // read-only
+
 	r := w.coldRead(from, maxBytes)
 	if r.cursor != nil {
 		r.cursor.Load(w.sums, r.cursor.Floor, r.reach(r.cursor.Ceiling, r.maxBytes), cold.Soon)
@@ -38,26 +47,32 @@ type coldRead struct {
 	from     batch.Offset
 	maxBytes int64
 	limit    int64        // no batch below the window's end offset lies beyond it
-	cursor   *cold.Cursor // nil: the page cache has the bytes, or there are none
+	cursor   *cold.Cursor // nil if the page cache has the bytes, or there are none
 }
 
-// coldRead resumes the cursor that the previous read has left at from, or opens one. The caller must close or park it.
+// coldRead decides whether a read needs the disk. If so, it resumes the cursor that the previous read has parked at
+// from, or opens one. The caller must close or park that cursor.
 func (w *window) coldRead(from batch.Offset, maxBytes int) coldRead {
 	l := w.log
 	l.mu.Lock()
 	r := coldRead{w: w, from: from, maxBytes: int64(min(max(maxBytes, 1), segment.MaxBytes)), limit: min(w.limit, w.seg.CeilingOffset(w.end))}
 	ceiling, caching := w.seg.CeilingOffset(from), cold.Auto
-	if l.capUploaded(from+1) <= from { // the upload reads it several times
+	if l.capUploaded(from+1) <= from { // Tiered storage has yet to upload the batch, and will read it several times.
 		caching = cold.Keep
 	}
 	l.mu.Unlock()
+
+	// The wanted batch begins between the floor and the ceiling. The index gives a range, but a parked cursor may know
+	// the exact position.
 	c := l.e.reader.Resume(&w.segment.cold, from)
 	floor := w.floor
 	if c != nil {
 		floor, ceiling = c.Floor, c.Ceiling
 	}
+
 	switch last := r.reach(ceiling, r.maxBytes) - 1; {
 	case c != nil && c.Has(last):
+		// Read-ahead or Prefetch has already asked for the whole range.
 	case floor > last || w.sums.Cached(floor, last+1):
 		if c != nil {
 			c.Close()
@@ -77,6 +92,8 @@ func (r *coldRead) reach(pos, n int64) int64 {
 	if end >= r.limit || n < cold.MinStream {
 		return min(end, r.limit)
 	}
+
+	// Stop at an indexed batch if that still fills half of the read, and enough follows it to be worth saving.
 	w := r.w
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
@@ -88,12 +105,12 @@ func (r *coldRead) reach(pos, n int64) int64 {
 
 // selection collects the batches of a Span.
 type selection struct {
-	lo, hi int64 // equal: none yet
-	next   batch.Offset
-	base   batch.Offset // set only by smallFrom
+	lo, hi int64        // the byte range; empty until a batch is selected
+	next   batch.Offset // the offset after the last batch
+	base   batch.Offset // the offset of the first batch; only smallFrom sets it
 }
 
-// add is called with each batch from a floor on, until it returns false.
+// add adds a batch to s if the read wants it. The caller passes consecutive batches until add returns false.
 func (r *coldRead) add(s *selection, pos, size int64, next batch.Offset) (more bool) {
 	switch {
 	case next <= r.from:
@@ -105,8 +122,11 @@ func (r *coldRead) add(s *selection, pos, size int64, next batch.Offset) (more b
 	case pos+size-s.lo > r.maxBytes:
 		return false
 	}
-	if s.hi, s.next = pos+size, next; r.w.whole && s.hi == r.w.limit && s.hi-s.lo < r.maxBytes {
-		s.next = r.w.next // past an offset gap at the end of the segment
+	s.hi, s.next = pos+size, next
+
+	// A selection that has the rest of the segment also passes an offset gap at its end.
+	if r.w.whole && s.hi == r.w.limit && s.hi-s.lo < r.maxBytes {
+		s.next = r.w.next
 	}
 	return true
 }
@@ -114,6 +134,7 @@ func (r *coldRead) add(s *selection, pos, size int64, next batch.Offset) (more b
 // span serves the read, or returns an empty Span. It closes or parks the cursor. A Span that is not in memory takes the
 // window's segment reference.
 func (r *coldRead) span() Span {
+	// A load reads whole checksum blocks, which is too much for a few small batches.
 	c := r.cursor
 	if !c.Has(c.Floor) && r.maxBytes < segment.MaxRun {
 		if s := r.small(); s.lo < s.hi {
@@ -121,6 +142,7 @@ func (r *coldRead) span() Span {
 			return Span{seg: r.w.seg, pos: s.lo, size: int(s.hi - s.lo), next: s.next, cold: true}
 		}
 	}
+
 	s, ok := r.find()
 	h := hots.Get().(*tail.Pinned)
 	if ok {
@@ -131,14 +153,18 @@ func (r *coldRead) span() Span {
 		c.Close()
 		return Span{}
 	}
+
+	// The span shares the loads that hold its bytes, so they outlive the cursor's move to the next range.
 	span := Span{size: int(s.hi - s.lo), next: s.next, hot: h, loads: c.Share(s.lo, s.hi), cold: true}
 	r.readAhead(s)
 	return span
 }
 
-// small finds and verifies a few small batches, without the blocks around them. They are in the page cache afterwards.
-// The index has the last offsets of batches, so the one at the floor is never wanted, but it does not tell whether others lie
-// before the ceiling. small skips to the ceiling if that was right for the segment's previous read.
+// small finds and verifies a few small batches, without reading the checksum blocks around them. They are in the page
+// cache afterwards.
+//
+// The index does not say whether any batch lies between the one at the floor and the one at the ceiling. If none did in
+// the segment's previous read, small tries the ceiling first, which saves reading the batch at the floor.
 func (r *coldRead) small() selection {
 	ceiling, dense := r.cursor.Ceiling, &r.w.segment.denseIndex
 	if dense.Load() && ceiling < r.limit {
@@ -151,26 +177,35 @@ func (r *coldRead) small() selection {
 	return s
 }
 
+// smallFrom reads the batches from position floor on, and verifies each by itself. A batch's CRC covers neither its
+// offset nor its leader epoch, so those are checked against the index and the log's epochs. That needs a log without
+// offset gaps. The selection is empty if anything is in doubt.
 func (r *coldRead) smallFrom(floor int64) (s selection) {
 	w := r.w
 	w.log.mu.Lock()
 	run, ok := w.seg.Run(floor, r.cursor.Ceiling+r.maxBytes-1)
-	sums, history, gaps := w.seg.Sums(), w.log.state.Epochs.Before(r.from+1), w.log.ckpt.compacted
+	sums := w.seg.Sums()
+	gaps := w.log.ckpt.compacted
+	history := w.log.state.Epochs.Before(r.from + 1)
 	all := w.log.state.Epochs.Before(w.end)
 	w.log.mu.Unlock()
 	if !ok || gaps || len(history) == 0 {
 		return s
 	}
+
 	more := true
-	if !sums.WalkRun(run, history[len(history)-1].Epoch, func(pos int64, b batch.Batch) {
+	intact := sums.WalkRun(run, history[len(history)-1].Epoch, func(pos int64, b batch.Batch) {
 		if s.lo == s.hi {
 			s.base = b.BaseOffset()
 		}
 		more = more && r.add(&s, pos, int64(len(b)), b.NextOffset())
-	}) {
+	})
+	if !intact {
 		return selection{}
 	}
-	if len(all) > len(history) && s.next > all[len(history)].Start { // a batch of the next epoch has this one: it is corrupt
+
+	// Every batch of the walk has the epoch of from. One that lies in the next epoch's offsets is therefore corrupt.
+	if len(all) > len(history) && s.next > all[len(history)].Start {
 		return selection{}
 	}
 	return s
@@ -182,18 +217,23 @@ func (r *coldRead) find() (s selection, ok bool) {
 	if !c.Load(r.w.sums, c.Floor, end, cold.Now) {
 		return s, false
 	}
+
+	// Walk the headers where they were loaded. rest is the remainder of the load that holds pos, and split receives a
+	// header that continues in the next load.
 	var split [batch.HeaderSize]byte
-	var rest []byte // of the load that has pos
+	var rest []byte
 	for pos := c.Floor; pos+batch.HeaderSize <= end; {
 		if len(rest) < batch.HeaderSize {
 			rest = c.At(pos)
 		}
 		h := rest
 		if len(h) < batch.HeaderSize {
-			if h = split[:]; !c.Copy(h, pos) {
+			h = split[:]
+			if !c.Copy(h, pos) {
 				return s, false
 			}
 		}
+
 		size, err := batch.SizeOf(h)
 		if err != nil {
 			return s, false
@@ -203,6 +243,8 @@ func (r *coldRead) find() (s selection, ok bool) {
 		}
 		pos, rest = pos+size, rest[min(size, int64(len(rest))):]
 	}
+
+	// A first batch that is larger than the read extends beyond what was loaded.
 	return s, s.lo < s.hi && (s.hi <= end || c.Load(r.w.sums, c.Floor, s.hi, cold.Now))
 }
 
@@ -214,8 +256,11 @@ func (r *coldRead) readAhead(s selection) {
 		c.Close()
 		return
 	}
+
 	c.Advance(s.hi)
-	c.Floor, c.Ceiling, c.Streak = s.hi, s.hi, c.Streak+size
+	c.Floor, c.Ceiling = s.hi, s.hi
+	c.Streak += size
+
 	share := readAheadBytes / int64(1+r.w.log.e.reader.Parked())
 	n := min(max(size, r.maxBytes, min(c.Streak, share)), readAheadBytes)
 	c.Load(r.w.sums, s.hi, r.reach(s.hi, n), cold.Ahead)
@@ -238,7 +283,8 @@ func (s scan) close() { s.cursor.Close() }
 // load reads and verifies [lo, hi). lo must not be lower than in an earlier call.
 func (s scan) load(lo, hi int64) (bufs [][]byte, ok bool) {
 	s.cursor.Advance(lo)
-	if ok = s.cursor.Load(s.sums, lo, hi, cold.Now); ok {
+	ok = s.cursor.Load(s.sums, lo, hi, cold.Now)
+	if ok {
 		bufs, ok = s.cursor.Slices(nil, lo, hi)
 	}
 	if !ok {
@@ -247,7 +293,7 @@ func (s scan) load(lo, hi int64) (bufs [][]byte, ok bool) {
 	return bufs, ok
 }
 
-// check is Sums.Check.
+// check verifies [lo, hi). If the cold read declines, Sums.Check reads through the page cache and locates the corruption.
 func (s scan) check(lo, hi int64) error {
 	if _, ok := s.load(lo, hi); ok {
 		return nil

@@ -21,9 +21,10 @@ type Span struct {
 	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
 
 	cold  bool         // the disk was read for it
-	loads *cold.Cursor // owns the memory of hot that no cache does; may be nil
+	loads *cold.Cursor // owns the part of hot that a cold read has loaded; may be nil
 }
 
+// hots recycles the lists of pinned buffers, so that a read from memory does not allocate.
 var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
 
 func releaseHot(h *tail.Pinned) {
@@ -119,12 +120,16 @@ func (s Span) Headers(f func(h batch.Batch, size int) bool) error {
 			return f(h, int(size))
 		}))
 	}
+
+	// A batch, and even its header, may continue in the next buffer. h collects the header, of which have bytes are
+	// there. skip is the distance from the start of the current buffer to the next byte that is wanted.
 	var h [batch.HeaderSize]byte
-	have, skip := 0, 0 // bytes of the next header; bytes before it
+	have, skip := 0, 0
 	for _, buf := range s.Buffers() {
 		for skip < len(buf) {
 			n := copy(h[have:], buf[skip:])
-			if have, skip = have+n, skip+n; have < len(h) {
+			have, skip = have+n, skip+n
+			if have < len(h) {
 				break
 			}
 			size, err := batch.SizeOf(h[:])
@@ -138,6 +143,7 @@ func (s Span) Headers(f func(h batch.Batch, size int) bool) error {
 		}
 		skip -= len(buf)
 	}
+
 	if have > 0 || skip > 0 {
 		return fmt.Errorf("%w: %w", ErrCorrupt, batch.ErrShort)
 	}

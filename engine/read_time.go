@@ -9,6 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
+// This file holds the searches that return an offset instead of batches: by timestamp, and by leader epoch.
+
 // Timestamped is a record's offset, timestamp and leader epoch.
 type Timestamped struct {
 	Offset    batch.Offset
@@ -22,6 +24,7 @@ func (l *Log) OffsetForTime(ms int64) (t Timestamped, ok bool, err error) {
 	if err := l.writePending(); err != nil {
 		return t, false, err
 	}
+
 	start := l.StartOffset()
 	for from := batch.Offset(0); ; {
 		w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
@@ -30,8 +33,11 @@ func (l *Log) OffsetForTime(ms int64) (t Timestamped, ok bool, err error) {
 		if w.seg == nil {
 			return t, false, nil
 		}
-		from = w.seg.Base + 1 // if the matches here were trimmed, the next segment may have more
-		if t, ok, err = w.findTime(ms, start); ok || err != nil {
+
+		// If this segment's matches were trimmed, the next segment may have more.
+		from = w.seg.Base + 1
+		t, ok, err = w.findTime(ms, start)
+		if ok || err != nil {
 			return t, ok, err
 		}
 	}
@@ -42,13 +48,16 @@ func (l *Log) MaxTimestamp() (t Timestamped, ok bool, err error) {
 	if err := l.writePending(); err != nil {
 		return t, false, err
 	}
+
 	newest := int64(-1)
 	l.mu.Lock()
 	for _, p := range l.segments.list {
 		newest = max(newest, p.seg.Newest().Time)
 	}
 	l.mu.Unlock()
-	// one iteration, unless that record was trimmed or compacted away
+
+	// The first search finds the record with that timestamp, unless it was trimmed or compacted away. Only then does the
+	// loop bisect the timestamps in [least, most].
 	for least, most, ms := int64(0), newest, newest; least <= most; ms = least + (most-least)/2 {
 		at, found, err := l.OffsetForTime(ms)
 		switch {
@@ -96,9 +105,11 @@ func (w *window) findTime(ms int64, start batch.Offset) (t Timestamped, ok bool,
 		return t, false, nil
 	}
 	defer func() { _ = w.seg.Release() }() // read-only
-	var bad error
-	checked := w.floor // headers below this position are verified
-	if bad = w.sums.CheckCold(checked, checked+1); bad == nil {
+
+	// The walk skips batches on the word of their headers, so it verifies each block of headers that it enters.
+	checked := w.floor
+	bad := w.sums.CheckCold(checked, checked+1)
+	if bad == nil {
 		err = w.seg.Walk(w.floor, w.limit, func(pos int64, h batch.Batch, size int64) bool {
 			if pos >= checked {
 				bad = w.sums.CheckCold(pos, pos+1)
@@ -112,7 +123,9 @@ func (w *window) findTime(ms int64, start batch.Offset) (t Timestamped, ok bool,
 		})
 		err = w.sums.Explain(err, w.floor, w.limit)
 	}
-	if err = errors.Join(bad, err); err != nil {
+
+	err = errors.Join(bad, err)
+	if err != nil {
 		w.segment.quarantineError(err)
 		return t, false, asCorrupt(err)
 	}
@@ -140,7 +153,7 @@ var searchReaders = func() chan *codec.Reader {
 
 // findInBatch is FindTime for the batch at a position of a segment.
 func (w *window) findInBatch(pos, size, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
-	r := <-searchReaders // first, so that it also bounds the batches in memory
+	r := <-searchReaders // Taking it before the allocation also bounds the batches in memory.
 	defer releaseSearchReader(r)
 	b := batch.Batch(make([]byte, size))
 	if err := w.sums.ReadAt(b, pos); err != nil {
@@ -162,23 +175,29 @@ func releaseSearchReader(r *codec.Reader) {
 	searchReaders <- r
 }
 
+// findWith is FindTime with a reader from the pool.
 func findWith(r *codec.Reader, b batch.Batch, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
 	if b.Codec() == batch.None {
 		s := b.Scan(nil)
 		t, ok = firstOf(b, &s, ms, start)
 		return t, ok, s.Err()
 	}
-	if err = r.Reset(b.Codec(), b.Records(), maxPlainBytes); err == nil {
+
+	err = r.Reset(b.Codec(), b.Records(), maxPlainBytes)
+	if err == nil {
 		s := b.Scan(r)
 		t, ok = firstOf(b, &s, ms, start)
 		err = s.Err()
 	}
-	if err != nil { // a trusted producer's batch was stored unchecked, so only its header's timestamp is known
+
+	// A trusted producer's batch was stored unchecked, and may not decompress. Only its header's timestamp is then known.
+	if err != nil {
 		return Timestamped{Offset: max(b.BaseOffset(), start), Timestamp: b.MaxTimestamp(), Epoch: b.LeaderEpoch()}, true, nil
 	}
 	return t, ok, nil
 }
 
+// firstOf scans for the first record at or after start whose timestamp is at least ms.
 func firstOf(b batch.Batch, s *batch.Scanner, ms int64, start batch.Offset) (t Timestamped, ok bool) {
 	for s.Next() {
 		t = Timestamped{Offset: b.BaseOffset() + batch.Offset(s.Delta), Timestamp: s.Timestamp, Epoch: b.LeaderEpoch()}
