@@ -317,13 +317,20 @@ lint-js: ## type-check the JavaScript against its JSDoc types with tsc; needs .c
 lint-workflows: ## check .github/workflows with actionlint
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
-# apidiff exits 0 whatever it finds. It skips internal packages. It type-checks each tree once, and compiles neither.
+# apidiff exits 0 whatever it finds, so apicheck judges its reports. apidiff skips internal packages, and says so on
+# standard error. It type-checks each tree once, and compiles none.
+RELEASE_0_8 = $(shell awk '$$1 == "0.8" {print $$2}' internal/release/releases.txt)
 .PHONY: lint-api
-lint-api: ## check that the Go API is compatible with that of the last release, and list what it adds; RELEASE=commit
-	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
-	git archive -o "$$dir/release.tar" $(RELEASE) || { echo 'this needs the git history: run git fetch --unshallow'; exit 1; }; \
-	tar -x -f "$$dir/release.tar" -C "$$dir"; \
+lint-api: ## check the Go API against 0.8, and its listed packages against the last release; list what it adds; RELEASE=commit
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; export GOGC=400 GOMEMLIMIT=2GiB; \
 	$(GO) build -modfile=tools/dev/go.mod -o "$$dir" golang.org/x/exp/cmd/apidiff; \
-	code=0; export GOGC=400 GOMEMLIMIT=2GiB; \
-	{ (cd "$$dir" && ./apidiff -m -w release.api $(MODULE)) && "$$dir/apidiff" -m "$$dir/release.api" $(MODULE); } >"$$dir/changes" 2>&1 || code=$$?; \
-	awk '/^Incompatible changes/ {broken = 1} !/^Ignoring internal package/; END {exit broken}' "$$dir/changes"; exit $$code
+	apidiff() { "$$dir/apidiff" -m "$$@" 2>"$$dir/errors" || { cat "$$dir/errors" >&2; exit 1; }; }; \
+	apidiff -w "$$dir/tree.api" $(MODULE); \
+	for commit in $(sort $(RELEASE_0_8) $(RELEASE)); do \
+		src="$$dir/releases/$$commit"; mkdir -p "$$src"; \
+		git archive -o "$$src.tar" $$commit || { echo 'this needs the git history: run git fetch --unshallow'; exit 1; }; \
+		tar -x -f "$$src.tar" -C "$$src"; \
+		(cd "$$src" && apidiff -w "$$src.api" $(MODULE)); \
+		apidiff "$$src.api" "$$dir/tree.api" >"$$src.txt"; \
+	done; \
+	$(GO) run ./tools/internal/apicheck "$$dir/releases/$(RELEASE_0_8).txt" "$$dir/releases/$(RELEASE).txt"

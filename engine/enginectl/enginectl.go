@@ -1,5 +1,7 @@
-// Package enginectl declares what only the broker needs from the storage engine, and so is no part of the promised Go API. Add
-// such methods and types here instead of exporting them from package engine, to whose names the comments below refer.
+// Package enginectl declares what only the broker needs from the storage engine. It and its subpackages are not part of
+// the promised Go API, and any release may change them.
+//
+// Add such methods and types here instead of exporting them from package engine, to whose names the comments below refer.
 package enginectl
 
 import (

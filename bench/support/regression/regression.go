@@ -3,6 +3,8 @@
 //
 // The gate passes only if every row excludes a regression beyond its margin. A significance test alone would pass
 // whatever noise hides.
+//
+// This package is not part of the promised Go API.
 package regression
 
 import (
