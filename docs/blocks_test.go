@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 // pages returns every page of the manual, and the Markdown files in the repository's root.
 func pages(t *testing.T) (all []string) {
 	t.Helper()
-	for _, pattern := range []string{"../*.md", "*.md", "*/*.md"} {
+	for _, pattern := range []string{"../*.md", "../*/README.md", "*.md", "*/*.md"} {
 		matches, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -1,5 +1,5 @@
-// Package groupwatch measures another application's consumer group from polls of its committed offsets. It does no I/O and
-// reads no clock.
+// Package groupwatch measures another application's consumer group from polls of its committed offsets. It does no I/O
+// and reads no clock.
 //
 // The lag of such a group is a sawtooth, because records count until they are committed:
 //

@@ -1,5 +1,5 @@
-// Package clientprops turns the producer and consumer settings of a client properties file into defaults for a plan's flows.
-// Once the plan is built, it records for each property whether the flows use it.
+// Package clientprops turns the producer and consumer settings of a client properties file into defaults for a plan's
+// flows. Once the plan is built, it records for each property whether the flows use it.
 package clientprops
 
 import (

@@ -1,5 +1,5 @@
-// Package rundiscovery lets the runs on one cluster discover each other. With it, no run deletes a topic or joins a group
-// that another still uses, the leftovers of a killed run are recognized, and the segments of a distributed run
+// Package rundiscovery lets the runs on one cluster discover each other. With it, no run deletes a topic or joins a
+// group that another still uses, the leftovers of a killed run are recognized, and the segments of a distributed run
 // synchronize (Barrier). It only stores and reports; package setup decides what to create and delete.
 //
 // The run list needs no service besides the cluster and no synchronized clocks. Each run owns a consumer group without
