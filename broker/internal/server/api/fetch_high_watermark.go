@@ -11,37 +11,36 @@ import (
 // take it for the end of the partition. So a fetch waits for them. If they stay away, the leader responds with the high
 // watermark that it has, as Kafka does at once.
 
-// settleTime is how long after its election a leader delays fetches, and also the longest delay of one fetch.
-const settleTime = 2 * time.Second
+// highWatermarkWait is how long after its election a leader delays fetches, and also the longest delay of one fetch.
+const highWatermarkWait = 2 * time.Second
 
-// noteUnsettled makes the fetch wait and read again if a partition's high watermark may be stale. It must precede reading that.
-func (f *pendingFetch) noteUnsettled(p *partition.Partition) {
-	if f.settleWait(p) > 0 {
-		f.unsettled = append(f.unsettled, p)
+// noteStaleHighWatermark makes the fetch wait and read again if a partition's high watermark may be stale. It must precede reading that.
+func (f *pendingFetch) noteStaleHighWatermark(p *partition.Partition) {
+	if f.highWatermarkWaitLeft(p) > 0 {
+		f.staleHighWatermarks = append(f.staleHighWatermarks, p)
 	}
 }
 
-// settleWait returns how much longer the fetch may wait for a partition's high watermark.
-func (f *pendingFetch) settleWait(p *partition.Partition) time.Duration {
+// highWatermarkWaitLeft returns how much longer the fetch may wait for a partition's high watermark.
+func (f *pendingFetch) highWatermarkWaitLeft(p *partition.Partition) time.Duration {
 	since, stale := partition.Leader{Partition: p}.UnsettledSince()
 	if !stale {
 		return 0
 	}
-	return settleTime - max(time.Since(since), f.settleWaited)
+	return highWatermarkWait - max(time.Since(since), f.highWatermarkWaited)
 }
 
-// awaitSettled waits for the partitions that noteUnsettled has found. Error: the context's.
-func (f *pendingFetch) awaitSettled(ctx context.Context) error {
+// awaitHighWatermarks waits for the partitions that noteStaleHighWatermark has found. Error: the context's.
+func (f *pendingFetch) awaitHighWatermarks(ctx context.Context) error {
 	f.spans.drop()
 	f.pause()
 	defer f.resume()
-	for _, p := range f.unsettled {
+	for _, p := range f.staleHighWatermarks {
 		began := time.Now()
-		limited, cancel := context.WithTimeout(ctx, f.settleWait(p))
+		limited, cancel := context.WithTimeout(ctx, f.highWatermarkWaitLeft(p))
 		_ = partition.Leader{Partition: p}.AwaitSettled(limited) // the next read reports a failure
 		cancel()
-		f.settleWaited += time.Since(began)
+		f.highWatermarkWaited += time.Since(began)
 	}
-	f.noWait = false
 	return context.Cause(ctx)
 }

@@ -11,70 +11,163 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
+// pollState is the next step of a consumer's fetch. A fetch begins in pollRead, and each read replaces the whole response.
+// The first row that applies gives the next state:
+//
+//	state                  condition                                                     next state
+//	pollRead               an error may be due to this broker's stale metadata           pollAwaitLeadership
+//	                       a new leader's high watermark may be stale                    pollAwaitHighWatermark
+//	                       a fetch offset is out of range                                pollConfirmLeadership
+//	                       no records were read, and remote ones lack memory             pollAwaitMemory
+//	                       the response is complete, or the time is up                   pollDone
+//	                       otherwise                                                     pollAwaitRecords
+//	pollAwaitLeadership    always                                                        pollRead
+//	pollAwaitHighWatermark always                                                        pollRead
+//	pollConfirmLeadership  always                                                        pollRead
+//	pollAwaitMemory        always                                                        pollRead
+//	pollAwaitRecords       a partition or the ACLs changed, or a remote read is retried  pollRead
+//	                       the consumer is ahead of this follower                        pollRedirect
+//	                       otherwise (timeout, shutdown or preemption)                   pollDone
+//	pollRedirect           always                                                        pollDone
+//
+// A fetch enters pollAwaitLeadership and pollConfirmLeadership at most once each, and spends at most highWatermarkWait in
+// pollAwaitHighWatermark. The client's MaxWaitMs limits only pollAwaitRecords.
+type pollState uint8
+
+const (
+	pollRead pollState = iota
+	pollAwaitLeadership
+	pollAwaitHighWatermark
+	pollConfirmLeadership
+	pollAwaitMemory
+	pollAwaitRecords
+	pollRedirect
+	pollDone
+)
+
+// leadershipWait is the progress of a fetch's only wait for partitions that this broker is about to lead.
+type leadershipWait uint8
+
+const (
+	leadershipWaitUnneeded leadershipWait = iota
+	leadershipWaitDue
+	leadershipWaitOver
+)
+
+// confirmation is the result of asking the other brokers whether this one still leads a fetch's partitions.
+type confirmation uint8
+
+const (
+	confirmationNotAsked confirmation = iota
+	confirmationSucceeded
+	// confirmationFailed means that a broker knows of a newer leader, or did not respond.
+	confirmationFailed
+)
+
 // repeatedErrorDelay delays a response whose only errors the client has already seen. Otherwise a client that cannot
 // find the leader would retry thousands of times a second, just when a broker has failed.
 const repeatedErrorDelay = 100 * time.Millisecond
 
-// poll reads until there are enough bytes, an error occurs, or the deadline passes.
-func (f *pendingFetch) poll(ctx context.Context) error {
-	until := time.Now().Add(repeatedErrorDelay)
+// poll reads until the response has enough bytes or a new error, or the deadline passes. It fails if ctx ends, or if the
+// fetch cannot get memory.
+func (f *pendingFetch) poll(ctx context.Context) (err error) {
+	repeatedErrorDeadline := time.Now().Add(repeatedErrorDelay)
 	f.refreshACLs()
-	for {
-		repeat := f.read()
-		if f.mayLead {
+
+	var left time.Duration
+	for state := pollRead; state != pollDone && err == nil; {
+		switch state {
+		case pollRead:
+			repeatsError := f.read()
+			left = time.Until(f.deadline)
+			if repeatsError {
+				left = min(left, time.Until(repeatedErrorDeadline))
+			}
+			state = f.stateAfterRead(left)
+
+		case pollAwaitLeadership:
 			f.awaitLeadership(ctx)
-			continue
-		}
-		if len(f.unsettled) > 0 {
-			if err := f.awaitSettled(ctx); err != nil {
-				return err
-			}
-			continue
-		}
-		if len(f.outOfRange) > 0 {
+			state = f.startOver()
+
+		case pollAwaitHighWatermark:
+			err = f.awaitHighWatermarks(ctx)
+			state = f.startOver()
+
+		case pollConfirmLeadership:
 			f.confirmOutOfRange(ctx)
-			continue
-		}
-		if f.remote.lacking > 0 && f.spans.bytes == 0 {
-			if err := f.awaitRemoteMemory(ctx); err != nil {
-				return err
-			}
-			continue
-		}
-		left := time.Until(f.deadline)
-		if repeat {
-			left = min(left, time.Until(until))
-		}
-		if f.noWait || f.spans.bytes+f.unread >= f.minBytes() || f.remote.held > 0 && !f.remote.pending || left <= 0 {
-			return nil
-		}
-		retry := f.remote.pending && left > tier.RetryInterval
-		if retry {
-			left = tier.RetryInterval
-		}
-		more, err := f.wait(ctx, left)
-		if err != nil {
-			return err
-		}
-		select {
-		case <-f.s.Draining:
-		default:
-			more = more || retry
-		}
-		if repeat := f.refreshACLs(); !more && !repeat { // new ACLs may forbid what was read
-			if f.ahead {
-				f.read() // redirects the consumer to the leader
-			}
-			return nil
+			state = f.startOver()
+
+		case pollAwaitMemory:
+			err = f.awaitRemoteMemory(ctx)
+			state = pollRead
+
+		case pollAwaitRecords:
+			state, err = f.awaitRecords(ctx, left)
+
+		case pollRedirect:
+			// If the deadline has passed, preferredReplica now sends the consumer to the leader.
+			f.read()
+			state = pollDone
 		}
 	}
+	return err
+}
+
+// stateAfterRead decides what follows a read. left is how much longer the fetch may wait for records.
+func (f *pendingFetch) stateAfterRead(left time.Duration) pollState {
+	switch {
+	case f.leadershipWait == leadershipWaitDue:
+		return pollAwaitLeadership
+	case len(f.staleHighWatermarks) > 0:
+		return pollAwaitHighWatermark
+	case len(f.outOfRange) > 0:
+		return pollConfirmLeadership
+	case f.remote.lacking > 0 && f.spans.bytes == 0:
+		return pollAwaitMemory
+	case f.noWait || left <= 0 || f.spans.bytes+f.unread >= f.minBytes():
+		return pollDone
+	case f.remote.held > 0 && !f.remote.pending:
+		// The response has remote records, and no download is under way that would add to them.
+		return pollDone
+	}
+	return pollAwaitRecords
+}
+
+// startOver returns pollRead after a step that may have cured the last read's errors. Only the errors that the next read
+// still finds are a reason to respond at once.
+func (f *pendingFetch) startOver() pollState {
+	f.noWait = false
+	return pollRead
+}
+
+// awaitRecords is the long poll. It waits for at most left, and returns the next state.
+func (f *pendingFetch) awaitRecords(ctx context.Context, left time.Duration) (pollState, error) {
+	retryRemote := f.remote.pending && left > tier.RetryInterval
+	if retryRemote {
+		left = tier.RetryInterval
+	}
+	changed, err := f.wait(ctx, left)
+	if err != nil {
+		return pollDone, err
+	}
+
+	// New ACLs may forbid what the fetch has read, so it must read again even after a timeout.
+	retryRemote = retryRemote && !draining(f.s)
+	aclsChanged := f.refreshACLs()
+	switch {
+	case changed || retryRemote || aclsChanged:
+		return pollRead, nil
+	case f.ahead:
+		return pollRedirect, nil
+	}
+	return pollDone, nil
 }
 
 func (f *pendingFetch) minBytes() int { return min(int(f.req.MinBytes), f.maxBytes) }
 
 // awaitLeadership waits briefly for the partitions that this broker is about to lead.
 func (f *pendingFetch) awaitLeadership(ctx context.Context) {
-	f.mayLead, f.awaited, f.noWait = false, true, false
+	f.leadershipWait = leadershipWaitOver
 	f.pause()
 	defer f.resume()
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
@@ -97,10 +190,10 @@ func (f *pendingFetch) checkOutOfRange(t *wire.FetchRequestTopic, in *wire.Fetch
 	if err == nil {
 		err = f.s.checkCurrent(p)
 	}
-	if err != nil || !role.Leads() || len(role.Replicas) <= 1 || f.confirmed {
+	if err != nil || !role.Leads() || len(role.Replicas) <= 1 || f.confirmation == confirmationSucceeded {
 		return err
 	}
-	if !f.asked {
+	if f.confirmation == confirmationNotAsked {
 		f.outOfRange = append(f.outOfRange, leadership{topic, in.PartitionIndex, role})
 	}
 	return partition.ErrDeposed
@@ -112,7 +205,11 @@ func (f *pendingFetch) confirmOutOfRange(ctx context.Context) {
 	defer f.resume()
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	f.asked, f.confirmed, f.noWait = true, f.s.metadata.confirmLeaderships(ctx, f.outOfRange...), false
+
+	f.confirmation = confirmationFailed
+	if f.s.metadata.confirmLeaderships(ctx, f.outOfRange...) {
+		f.confirmation = confirmationSucceeded
+	}
 }
 
 // wait waits until a partition has new records. more is false on timeout or shutdown, and if the fetch gives way.

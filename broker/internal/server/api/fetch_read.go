@@ -23,7 +23,7 @@ func (f *pendingFetch) read() (repeat bool) {
 	}
 	f.spans.drop()
 	clear(f.idle)
-	f.idle, f.outOfRange, f.unsettled = f.idle[:0], nil, nil
+	f.idle, f.outOfRange, f.staleHighWatermarks = f.idle[:0], nil, nil
 	f.resetResponse(wire.CodeNone)
 	f.ahead, f.full, f.listed, f.unread, f.remote = false, false, 0, 0, remoteReads{reserved: f.remote.reserved}
 	prefetched := false
@@ -46,7 +46,9 @@ func (f *pendingFetch) read() (repeat bool) {
 				setFetchError(f.s, t, out, err)
 				known := f.set.alreadySent(len(f.spans.all), out.ErrorCode)
 				repeat, f.noWait = repeat || known, f.noWait || !known
-				f.mayLead = f.mayLead || !known && !f.awaited && mayBeStale(err)
+				if !known && f.leadershipWait == leadershipWaitUnneeded && mayBeStale(err) {
+					f.leadershipWait = leadershipWaitDue
+				}
 			}
 			if f.spans.add(span, from); span.Cold() && !prefetched {
 				prefetched = true
@@ -74,7 +76,7 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	if !role.Leads() {
 		partition.Follower{Partition: p}.NoteConsumer()
 	}
-	f.noteUnsettled(p)
+	f.noteStaleHighWatermark(p)
 	high, stable := p.Ends()
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(high), int64(stable), int64(p.LogStart())
 	upper := high

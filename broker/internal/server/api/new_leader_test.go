@@ -76,7 +76,7 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 	expect("follower one record behind", 7, latestTimestamp, wire.CodeNone, 4)
 }
 
-// A new leader delays a fetch while its high watermark is stale, but only for settleTime, and never fails it.
+// A new leader delays a fetch while its high watermark is stale, but only for highWatermarkWait, and never fails it.
 func TestFetchFromANewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
@@ -110,17 +110,17 @@ func TestFetchFromANewLeader(t *testing.T) {
 		addAndElect()
 		addAndElect()
 		elected := time.Now()
-		time.Sleep(settleTime / 2)
+		time.Sleep(highWatermarkWait / 2)
 		for from := range int64(3) { // below, at and above the high watermark
 			expect("the follower stays away", from, wire.CodeNone, 1)
-			if waited := time.Since(elected); waited != settleTime {
+			if waited := time.Since(elected); waited != highWatermarkWait {
 				t.Errorf("from %d: responded %v after the election, in virtual time", from, waited)
 			}
 		}
 		follow()
 		expect("the follower has fetched", 2, wire.CodeNone, 2)
 		addAndElect()
-		time.AfterFunc(settleTime-time.Millisecond, follow)
+		time.AfterFunc(highWatermarkWait-time.Millisecond, follow)
 		expect("the follower fetches meanwhile", 2, wire.CodeNone, 3)
 	})
 }
@@ -149,7 +149,7 @@ func TestFetchBesideADegradedPartition(t *testing.T) {
 			req.Topics = append(req.Topics, wire.FetchRequestTopic{TopicID: wire.UUID(topic.ID),
 				Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}})
 		}
-		for _, delay := range []time.Duration{settleTime, 0} { // in virtual time
+		for _, delay := range []time.Duration{highWatermarkWait, 0} { // in virtual time
 			began := time.Now()
 			resp := f.fetchRecords(t, &req)
 			degraded, healthy := resp.Topics[0].Partitions[0], resp.Topics[1].Partitions[0]
