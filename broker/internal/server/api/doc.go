@@ -18,8 +18,8 @@
 //	cluster.go         what handlers need from the controller and the other brokers
 //	standalone.go      the same for a standalone broker
 //	leaders.go         leader lookup, and brief waits for leader changes
-//	produce_*.go       transaction verification, mirroring and retries
-//	fetch_*.go         fetch sessions, and fetching from followers
+//	produce_*.go       a pending produce request, its errors, transaction verification, mirroring and retries
+//	fetch_*.go         the long poll, reading partitions, fetch sessions, and fetching from followers
 //	*_remote.go        fetches and offset lookups that need tiered storage
 //	dead_letters.go    producing the dead letters of share groups
 //	replicate.go       the leader's side of replication
@@ -32,19 +32,36 @@
 // A new API is one row of the table and one handler file.
 // A handler receives a request, through which it decodes, waits and responds. The embedded caller authorizes.
 //
+// # The path of a request
+//
+// Package listen gives each connection a reader and a writer goroutine. The reader calls session.Serve, which runs the
+// handler. The handler returns a listen.Pending, and the writer calls its Finish.
+//
+//	Produce  reader     produce ─▶ appendAll ─▶ appendBatch ─▶ Partition.AppendWith ─▶ engine.Log.Append
+//	         on commit  the partition calls ack.Done; the request's last ack makes the response ready
+//	         writer     pendingProduce.Finish, unless the goroutine of the last ack calls it (listen.Inliner)
+//	Fetch    reader     fetch only decodes the request; a follower's goes to replicate
+//	         writer     pendingFetch.Finish ─▶ poll ─▶ read ─▶ readPartition ─▶ Partition.Read ─▶ engine.Log.Read
+//
 // # Invariants
 //
-//	A1  A produce request is acknowledged only when each of its accepted batches is flushed, with acks=1 as with acks=all.
-//	A2  Record bytes are not copied. They are appended from the request's frame, which the engine releases, and fetched as
-//	    spans that the socket sends from the file.
-//	A3  A request that cannot be decoded closes the connection, with one log line. Any other gets a response in its version.
-//	A4  The requests of a connection start in order, and each sees the effects of earlier ones, even if the client pipelines
-//	    them. Produce requests and offset commits do not wait for each other: their logs keep the order, and they share
-//	    flushes.
-//	A5  Exactly the table is advertised, and nothing else is served. It includes the versions that old clients probe for:
-//	    Produce 0 to 2 are advertised and refused.
-//	A6  A handler authorizes every resource that it changes or reveals, in the order authorization, existence, validity. A
-//	    key that declares no permissions is not served.
-//	A7  A client's request reserves the heap that it and its response need, until the response is sent. One that needs more
-//	    than the memory limit allows closes its connection, with one log line. Inter-broker requests reserve nothing.
+//	A1  A produce response acknowledges a batch only after the engine has reported it flushed, with acks=1 as with acks=all.
+//	    That means durable, unless the topic's flush.messages and flush.ms relax it.
+//	A2  This package passes record bytes on without copying them, unless the topic's rules rewrite a batch, or checkRetry
+//	    reads one back. It appends a batch from the request's frame. The engine normally copies the batch into a cache, and
+//	    releases the frame when it no longer needs it. A fetch hands spans of a cache or a file to package listen, which
+//	    decides whether to copy them.
+//	A3  A request that cannot be decoded, or whose key or version is not served, closes the connection with one log line.
+//	    Only ApiVersions gets a response to an unknown version. Any other request gets a response in its version, unless it
+//	    has acks=0 or its connection is closed: for SASL, for memory (A7), or because the broker is starting or isolated.
+//	A4  The requests of a connection start in order. A serial request sees the effects of all earlier ones, even if the client
+//	    pipelines them, and a fetch sees the earlier batches. Type ordering says why the other kinds need not wait.
+//	    Produce requests and offset commits do not wait for each other: their logs keep the order, and they share flushes.
+//	A5  Exactly the table is advertised, and only the brokers' own wire.KeyPeer is served besides. The table includes the
+//	    versions that old clients probe for: Produce 0 to 2 are advertised and refused.
+//	A6  A handler authorizes every resource that it changes or reveals, and does so before it reveals whether a named
+//	    resource exists. A key is served only if its row declares its permissions, which may be noPermissions.
+//	A7  A client's request reserves the heap that it and its response need, until the response is sent. If it needs more than
+//	    the memory limit allows, its items are refused (refuseEach, admitListed), or its connection is closed with one log
+//	    line. Inter-broker requests reserve nothing.
 package api

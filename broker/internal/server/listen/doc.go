@@ -1,8 +1,8 @@
 // Package listen accepts connections, reads request frames and writes responses in order. It enforces sizes, deadlines
-// and limits. It does not decode requests (the Session does) and stores nothing.
+// and limits. It stores nothing, and leaves decoding to the Session, which package api implements.
 //
-//	accept ──▶ conn ──▶ reader goroutine: prefix, limits, pooled Frame ──▶ Session.Serve ──▶ queue of Pending
-//	                    writer goroutine: Pending.Finish, in request order ──▶ Out ──▶ socket (bytes, sendfile)
+//	accept ──▶ conn ──▶ reader (conn.read): prefix, limits, pooled Frame ──▶ Session.Serve ──▶ queue of Pending
+//	                    writer (conn.writeAll): Pending.Finish, in request order ──▶ Out ──▶ sender.send ──▶ socket
 //
 // A Server has one or more Listeners, which share limits, memory and counters. The TLS handshake and session creation
 // run in the connection's own goroutine, so a slow client delays no other.
@@ -18,16 +18,18 @@
 // # Invariants
 //
 //	L1  Responses are sent whole and in request order.
-//	L2  Frame memory is reserved as bytes arrive, not on the size prefix alone, and never exceeds the shared budget,
-//	    except for one frame of 4 KiB per connection.
+//	L2  A size prefix alone reserves at most 32 KiB, or the size of a frame that the connection has sent before. The rest is
+//	    reserved in steps as bytes arrive. Frames never exceed the shared budget, except for one of 4 KiB per connection.
 //	L3  A connection that is idle or does not read is closed in bounded time, unless it awaits a response. So is one that
 //	    sends a frame slowly, but only while such frames keep others waiting for memory.
 //	    A throttled connection (Muter) is not read from, for at most the idle timeout.
-//	L4  A panic closes only its own connection. It is counted, and logged as a bug with its stack.
+//	L4  A panic while a connection is set up, or a request is read, served or answered, closes only that connection. It is
+//	    counted, and logged as a bug with its stack.
 //	L5  A Frame returns to the pool only when its last reference is released.
 //	L6  Shutdown returns only after every goroutine of the package has exited.
 //	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
-//	L8  Send buffers share one bound (scratch.go). A response releases its resources when it is sent or discarded.
+//	L8  The buffers above 16 KiB that only make sending faster share one bound (scratch.go). A response releases its
+//	    resources when it is sent or discarded.
 //	L9  One address cannot lock out the others (package fair), and a connection that waits for its rate holds no slot.
 //	L10 Bounding the kernel's socket buffers never discards an unread request, nor the response to a produce request.
 //
@@ -35,6 +37,6 @@
 //
 // tlsSocket.mu, shared by a TLS connection's reader and writer, is held during socket writes, inside crypto/tls's own
 // lock. conn.mu is held while an Inliner is finished and written, neither of which blocks; it is taken before the
-// budgets' locks. Server.mu, receiveBuffers.mu and the budgets' locks are taken one at a time, and are never held across I/O,
+// budgets' locks. Server.mu and the budgets' locks are taken one at a time. They are never held across a read or a write,
 // a blocking channel operation or a call into a Session.
 package listen
