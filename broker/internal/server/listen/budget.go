@@ -94,7 +94,7 @@ func (h *reservation) setStalled(stalled bool) {
 
 // blocksOthers reports whether a stalled frame holds memory that others cannot do without.
 func (h *reservation) blocksOthers() bool {
-	return h.whole > 0 && h.budget.whole.blockedByStalls() || h.part > 0 && h.budget.parts.blockedByStalls()
+	return (h.whole > 0 && h.budget.whole.blockedByStalls()) || (h.part > 0 && h.budget.parts.blockedByStalls())
 }
 
 // takeSmall reserves a frame of the smallest class without waiting. If the budget is exhausted, each connection may

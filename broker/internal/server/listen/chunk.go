@@ -39,6 +39,7 @@ func (s *sender) sendChunks(o *Out, wait bool) (err error) {
 		defer records.Put(buf)
 		return (&packer{s: s, buf: buf[:], wait: wait}).all(o)
 	}
+
 	chunk := plainChunks.Get().(*[chunkBytes]byte)
 	defer plainChunks.Put(chunk)
 	if s.tlsSocket != nil {
@@ -88,11 +89,13 @@ func (p *packer) span(sp Span) error {
 		}
 		return nil
 	}
+
 	fd, pos, ok := sp.File()
 	if !ok {
 		b, err := readSpan(sp)
 		return errors.Join(err, p.bytes(b))
 	}
+
 	for left := sp.Size(); left > 0; {
 		n, err := unix.Pread(int(fd), p.buf[p.filled:min(p.filled+left, len(p.buf))], pos)
 		switch {
@@ -123,7 +126,8 @@ func readSpan(sp Span) ([]byte, error) {
 
 // add counts n bytes added to the chunk, and sends the chunk when it is full.
 func (p *packer) add(n int) error {
-	if p.filled += n; p.filled < len(p.buf) {
+	p.filled += n
+	if p.filled < len(p.buf) {
 		return nil
 	}
 	return p.flush()

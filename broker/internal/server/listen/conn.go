@@ -34,7 +34,7 @@ type conn struct {
 	waiting   atomic.Int32 // requests in flight
 	queued    atomic.Int32 // responses handed to the writer and not yet sent
 	stopped   atomic.Bool  // draining: read no more, send the pending responses
-	active    atomic.Int64 // Server.Received at its last request, which orders connections by idleness
+	active    atomic.Int64 // the value of Server.Received at its last request; orders connections by idleness
 	timeout   sockets.ReadDeadline
 	work      Work
 	socket    socketState
@@ -65,11 +65,12 @@ func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
 // ErrClientGone is the cause of a connection's context once the client has disconnected.
 var ErrClientGone = errors.New("the client closed the connection")
 
-// ErrReset, returned by a Session, resets the connection without a log line. Clients retry after a reset, whereas
-// franz-go takes an orderly close before the first response after the handshake for a SASL misconfiguration, and fails
+// ErrReset, returned by a Session, resets the connection without a log line. Clients retry after a reset. An orderly
+// close is not safe between the handshake and the next response: franz-go takes it for a SASL misconfiguration, and fails
 // its records. So the server also resets a connection that it drains at that stage.
 var ErrReset = fmt.Errorf("the connection is reset: %w", net.ErrClosed)
 
+// run serves the connection until it is closed. Its goroutine becomes the reader.
 func (c *conn) run() {
 	if err := c.guard(c.setUp); err != nil {
 		c.report("connection closed before its first request", err)
@@ -79,6 +80,7 @@ func (c *conn) run() {
 		c.close()
 		return
 	}
+
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
@@ -87,28 +89,35 @@ func (c *conn) run() {
 	c.finish(c.guard(c.read), written)
 }
 
-// finish closes the connection after its reader has ended with err, and its writer has closed written. It is no part of run,
-// because the runtime shrinks the stack of an idle reader only if its frames take about 1 KiB at most.
+// finish closes the connection after its reader has ended with err. It waits for the writer, which closes written. It is
+// separate from run, because the runtime shrinks the stack of an idle reader only if its frames take about 1 KiB at most.
 func (c *conn) finish(err error, written <-chan struct{}) {
+	// If the session or a drain has stopped the reader, the pending responses are still sent. Otherwise, cancelling the
+	// context ends their waits.
 	if errors.Is(err, errSessionEnded) {
-		err = nil // send the pending responses first
+		err = nil
 	} else if !c.stopped.Load() || err != nil {
 		c.report("connection closed", err)
 		c.cancel(ErrClientGone)
 	}
+
+	// The writer finishes every pending response, including an inline one, before it exits.
 	c.endInlineWait()
 	close(c.queue)
 	<-written
+
 	defer c.send.loans.endAllBut(0)
 	c.send.allowOrderlyClose()
 	if e, ok := c.session.(Ender); ok {
 		e.End()
 	}
+
 	if errors.Is(err, ErrReset) || (c.stopped.Load() && c.traffic.kind() == Handshake) {
 		c.socket.resetOnClose()
 	} else if c.stopped.Load() || c.closing {
 		c.linger()
-		c.send.allowOrderlyClose() // the client has had more time
+		// The client may have acknowledged the remaining lent pages meanwhile.
+		c.send.allowOrderlyClose()
 	} else {
 		c.closeNotify()
 	}
@@ -127,15 +136,15 @@ func (c *conn) linger() {
 		return
 	}
 	_ = c.nc.SetReadDeadline(time.Now().Add(lingerTime))
-	_, _ = io.Copy(io.Discard, c.nc) // ends by EOF, the deadline, or close
+	_, _ = io.Copy(io.Discard, c.nc) // This ends at EOF, at the deadline, or when the socket is closed.
 }
 
 // closeNotify sends TLS close_notify, so that the client can tell a deliberate close from truncation.
 func (c *conn) closeNotify() {
 	// After the last response, only key updates can be unsent. A client that does not read those gets no close_notify either.
 	if t, ok := c.stream.(*tls.Conn); ok && !c.tlsSocket.hasUnsent() {
-		_ = c.tlsSocket.resumeWaiting() // it has nothing to send
-		_ = t.CloseWrite()              // fails only if the client is gone
+		_ = c.tlsSocket.resumeWaiting() // There is nothing to send, so this cannot fail.
+		_ = t.CloseWrite()              // This fails only if the client is gone.
 	}
 }
 
@@ -145,13 +154,14 @@ func (c *conn) close() {
 	if !c.stopped.Load() {
 		c.socket.discardUnsent()
 	}
-	_ = c.nc.Close() // it may be closed already
+	_ = c.nc.Close() // The socket may be closed already.
 }
 
 // drain stops the reader after its current request.
 func (c *conn) drain() {
 	c.stopped.Store(true)
-	c.timeout.Interrupt() // wakes a blocked read; read sees stopped
+	// This wakes a blocked reader, which then sees stopped.
+	c.timeout.Interrupt()
 }
 
 // guard recovers from a panic in f (L4).
@@ -175,7 +185,8 @@ func (c *conn) report(what string, err error) {
 		isReset(err) || c.ctx.Err() != nil {
 		return
 	}
-	// ignore the client's port
+
+	// Log lines are limited by kind. The kind omits the client's port, which changes with every connection.
 	kind := what + c.listener.Name + c.ip + strings.ReplaceAll(err.Error(), c.nc.RemoteAddr().String(), "")
 	c.s.warnings.warn(kind, what, "listener", c.listener.Name, "remote", c.nc.RemoteAddr(), "err", err)
 	c.s.o.OnRefused(c.listener.Name, c.ip, err.Error())
@@ -186,11 +197,15 @@ func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
 	in.tlsSocket, in.work = c.tlsSocket, &c.work
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, timer: c, protocol: c.listener.Protocol}
+
 	for dispatched := false; ; dispatched = true {
+		// The previous request may have authenticated the client, or ended the session.
 		if err := c.applyRestrictions(&fr); err != nil {
 			return err
 		}
+
 		if err := c.awaitRequest(in); err != nil {
+			// A TLS client that leaves before its first request may have rejected the certificate.
 			if (errors.Is(err, io.EOF) || isReset(err)) && !dispatched && c.tlsSocket != nil {
 				return c.listener.silentClose()
 			}
@@ -199,10 +214,13 @@ func (c *conn) read() error {
 		if err := c.mute(); err != nil {
 			return err
 		}
+
 		if c.stopped.Load() {
 			return nil
 		}
-		c.deadline(c.s.o.IdleTimeout) // the size prefix holds no memory
+
+		// The size prefix holds no memory, so it may take as long as the idle timeout. The body has its own deadlines.
+		c.deadline(c.s.o.IdleTimeout)
 		f, err := fr.next(c.ctx)
 		if err != nil {
 			return c.frameError(err, !dispatched)
@@ -213,13 +231,14 @@ func (c *conn) read() error {
 	}
 }
 
-// frameError returns the result of read after it has failed to read a request, which may be the first.
+// frameError returns the result of read after it has failed to read a request. first is set for the connection's first
+// one.
 func (c *conn) frameError(err error, first bool) error {
 	if c.stopped.Load() {
-		return nil // drop the partial request
+		return nil // A drain drops the partial request.
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return io.EOF // usually a killed client
+		return io.EOF // The client was probably killed, which is not worth a log line.
 	}
 	if errors.Is(err, errHTTP) && first {
 		c.refuseHTTP()
@@ -238,7 +257,7 @@ func (c *conn) awaitRequest(in *input) error {
 		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 && !c.authExpired():
 			continue
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return io.EOF // close an idle connection silently, as Kafka does
+			return io.EOF // An idle connection is closed silently, as in Kafka.
 		}
 		return err
 	}
@@ -260,7 +279,7 @@ func (c *conn) mute() error {
 	select {
 	case <-t.C:
 	case <-c.s.accepting.Done():
-		c.drain() // Drain may not have reached this connection yet
+		c.drain() // Drain may not have reached this connection yet.
 	case <-c.ctx.Done():
 		return context.Cause(c.ctx)
 	}
@@ -286,10 +305,13 @@ func (c *conn) mayStall(deadlines int) bool {
 	return time.Duration(deadlines)*c.s.o.BodyTimeout < c.s.o.IdleTimeout && !c.stopped.Load() && !c.authExpired()
 }
 
-// dispatch passes one request to the session and queues its response. The queue's capacity is the in-flight limit.
+// dispatch passes one request to the session (api.session.Serve in the broker), and queues its response. The queue's
+// capacity is the in-flight limit.
 func (c *conn) dispatch(f *Frame) error {
 	defer f.Release()
 	c.active.Store(c.s.Received.Add(int64(len(f.Body) + 4)))
+
+	// The session may declare the request's kind. If it has not, the request is an ordinary one.
 	f.from = &c.traffic
 	p, err := c.session.Serve(c.ctx, f)
 	f.Declare(ordinary)
@@ -306,7 +328,9 @@ func (c *conn) write() {
 		c.report("connection closed: cannot send response", err)
 		c.close()
 	}
-	for p := range c.queue { // the reader may still be queueing
+
+	// After a failure the reader may still be queueing responses, and each must be finished to release its resources.
+	for p := range c.queue {
 		_ = c.guard(func() error { return c.discard(p) })
 		c.waiting.Add(-1)
 	}
@@ -322,22 +346,28 @@ func (c *conn) discard(p Pending) error {
 // coalesce is how many bytes of responses are collected before they are sent.
 const coalesce = 64 << 10
 
+// writeAll finishes the responses in order, and sends consecutive ready ones in one write.
 func (c *conn) writeAll() error {
 	var o Out
 	defer o.reset()
-	taken := int32(0) // responses that still count as queued
+
+	// A response counts as queued until it is sent, so that no inline response can overtake it.
+	taken := int32(0)
 	for p := range c.queue {
 		taken++
+		// The responses that are already built must not wait for this one.
 		if o.pending() > 0 && !p.Ready() {
 			if err := c.send.send(&o); err != nil {
 				return err
 			}
 		}
+
 		err := p.Finish(c.ctx, &o)
 		c.waiting.Add(-1)
 		if err != nil {
 			return err
 		}
+
 		if len(c.queue) > 0 && o.pending() < coalesce {
 			continue
 		}

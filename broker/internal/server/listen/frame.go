@@ -24,7 +24,7 @@ type Frame struct {
 	reserved reservation
 	refs     atomic.Int32
 
-	from *traffic // of the connection; nil without one, and after Declare
+	from *traffic // the connection's traffic; nil without a connection, and after Declare
 }
 
 // Retain adds a reference, which the caller must Release.
@@ -38,6 +38,7 @@ func (f *Frame) Release() {
 	case n < 0:
 		panic("listen: frame released more often than retained")
 	}
+
 	f.Body = nil
 	if f.small != nil {
 		smallPools[smallClass(len(*f.small))].Put(f.small)
@@ -54,8 +55,8 @@ func (f *Frame) Release() {
 // Small requests live in the heap and are charged double.
 const (
 	minClass      = 12      // 4 KiB
-	firstBytes    = 8 << 10 // reserved for a large frame before its first bytes arrive (L2)
-	maxFirstBytes = 4 << 20 // the same, on a connection that has already sent a frame this large
+	firstBytes    = 8 << 10 // the least that is reserved for a large frame before its bytes arrive (L2)
+	maxFirstBytes = 4 << 20 // the most, unless over half of the budget is free (frameBudget.atOnce)
 )
 
 var (
@@ -78,7 +79,7 @@ type frameReader struct {
 	protocol string      // the listener's security.protocol
 	largest  int         // largest complete frame so far; that much may be reserved at once for the next
 	spare    atomic.Bool // see reservation.takeSmall
-	prefix   [4]byte     // a field, to avoid an allocation
+	prefix   [4]byte     // It is a field to avoid an allocation.
 }
 
 // bodyTimer is the read deadline of a frame's body.
@@ -102,6 +103,7 @@ func (fr *frameReader) next(ctx context.Context) (*Frame, error) {
 		}
 		return nil, fmt.Errorf("%w: size %d is outside the limit of %d bytes", errFrame, n, limit)
 	}
+
 	f := &Frame{reserved: reservation{budget: fr.budget}}
 	f.refs.Store(1)
 	if err := fr.fill(ctx, f, n); err != nil {
@@ -112,10 +114,14 @@ func (fr *frameReader) next(ctx context.Context) (*Frame, error) {
 	return f, nil
 }
 
+// fill reads a body of n bytes into f.
 func (fr *frameReader) fill(ctx context.Context, f *Frame, n int) error {
 	if class := smallClass(n); class < len(smallPools) {
 		return fr.fillSmall(ctx, f, n, class)
 	}
+
+	// A size prefix alone must not claim much memory (L2). So unless the connection has sent such a frame before, the
+	// reservation starts small, and grows eightfold each time the client has filled it.
 	step := n
 	if n > max(firstBytes, fr.budget.atOnce(fr.largest)) {
 		step = fr.budget.firstPart(fr.largest)
@@ -125,7 +131,8 @@ func (fr *frameReader) fill(ctx context.Context, f *Frame, n int) error {
 		if err != nil {
 			return err
 		}
-		largeBuffers.Shrink(fr.budget.whole.Free()) // idle buffers give up their memory
+		// Pooled buffers are resident too, so they must fit in what is left of the budget.
+		largeBuffers.Shrink(fr.budget.whole.Free())
 		if f.large == nil {
 			f.large = largeBuffers.Get(n, want == n)
 		}
@@ -157,8 +164,9 @@ func (fr *frameReader) read(b []byte, held *reservation) error {
 		if err == nil {
 			continue
 		}
-		// Closing the connection loses its requests with acks=0 that are in transit. So a client that stalls or trickles is
-		// treated as an idle one, as on Kafka, unless another client needs the memory that its frame holds.
+
+		// Closing the connection loses its requests with acks=0 that are in transit. So a client that stalls or trickles
+		// is treated as an idle one, as on Kafka, unless another client needs the memory that its frame holds.
 		if !errors.Is(err, os.ErrDeadlineExceeded) || held.blocksOthers() || !fr.timer.mayStall(silent) {
 			return noEOF(err)
 		}
@@ -173,8 +181,10 @@ func (fr *frameReader) fillSmall(ctx context.Context, f *Frame, n, class int) er
 		}
 	}
 	largeBuffers.Shrink(fr.budget.whole.Free())
+
 	var ok bool
-	if f.small, ok = smallPools[class].Get().(*[]byte); !ok {
+	f.small, ok = smallPools[class].Get().(*[]byte)
+	if !ok {
 		buf := make([]byte, 1<<(class+minClass))
 		f.small = &buf
 	}

@@ -33,19 +33,25 @@ const MaxInlineWait = time.Second
 func (c *conn) enqueue(p Pending) {
 	c.waiting.Add(1)
 	c.queueInline()
+
+	// Only a connection's sole pending response may be written inline, because it must not overtake another (L1).
 	in, ok := p.(Inliner)
 	if !ok || c.queued.Load() > 0 || !in.Inline() || !c.send.canTry() {
 		c.push(p)
 		return
 	}
+
 	c.mu.Lock()
 	c.inline = in
 	c.s.inline.Add(1)
-	if c.inlineTimer == nil { // one timer serves all requests until it fires, since an early handover is harmless
+	// One timer serves all requests until it fires, because an early handover to the writer is harmless.
+	if c.inlineTimer == nil {
 		c.inlineTimer = time.AfterFunc(cmp.Or(c.s.o.inlineWait, MaxInlineWait), c.endInlineWait)
 	}
 	c.mu.Unlock()
-	c.ready() // it may be ready already
+
+	// The response may have become ready before c.inline was set, and then Peer.Ready has found nothing.
+	c.ready()
 }
 
 // push hands a response to the writer, which consumes the queue even after the connection has closed.
@@ -60,7 +66,8 @@ func (c *conn) queueInline() {
 	defer c.mu.Unlock()
 	if c.inline != nil {
 		c.s.inline.Add(-1)
-		c.push(c.inline) // the queue is empty
+		// The queue is empty while there is an inline response, so this does not block.
+		c.push(c.inline)
 		c.inline = nil
 	}
 }
@@ -84,11 +91,15 @@ func (c *conn) ready() {
 	if p == nil || !p.Ready() {
 		return
 	}
+
 	c.inline = nil
-	if c.s.inline.Add(-1) >= maxInline || !p.Inline() {
+	othersWaiting := c.s.inline.Add(-1)
+	if othersWaiting >= maxInline || !p.Inline() {
 		c.push(p)
 		return
 	}
+
+	// This goroutine must not wait for the client, so the writer gets whatever the socket does not take, and any error.
 	o := &c.inlineOut
 	defer o.reset()
 	if err := c.guard(func() error { return p.Finish(c.ctx, o) }); err != nil {

@@ -23,9 +23,10 @@ type input struct {
 	deadline  *sockets.ReadDeadline
 	buf       *[readAhead]byte // pooled; nil if nothing is buffered
 	left      []byte           // the unread part of buf
-	first     [4]byte          // for the size prefix, where waiting must not hold a buffer
+	// first receives the first bytes of a request if raw is nil, so that waiting for them holds no pooled buffer.
+	first [4]byte
 
-	// The callback of raw.Read with its argument and results, kept here so that a read allocates nothing.
+	// The callback of raw.Read, its argument and its results are fields, so that a read allocates nothing.
 	callback func(uintptr) bool
 	into     []byte // nil: read into a pooled buffer
 	n        int
@@ -55,7 +56,9 @@ func (in *input) wait() error {
 		_, err := in.read(nil)
 		return err
 	}
-	n, err := in.read(in.first[:]) // TLS reads ahead itself
+
+	// TLS reads ahead itself, so a few bytes are enough here.
+	n, err := in.read(in.first[:])
 	if n == 0 {
 		return err
 	}
@@ -104,8 +107,9 @@ func (in *input) readTLS(b []byte) (int, error) {
 func (in *input) readSocket(b []byte) (int, error) {
 	in.into = b
 	err := in.raw.Read(in.callback)
-	if in.into = nil; err != nil {
-		return 0, err // usually the deadline
+	in.into = nil
+	if err != nil {
+		return 0, err // Usually the deadline has passed.
 	}
 	return in.n, in.err
 }
@@ -118,12 +122,14 @@ func (in *input) receive(fd uintptr) bool {
 		b = in.buf[:]
 	}
 	n, err := sockets.Recv(int(fd), b[:min(len(b), maxReadStep)])
-	if in.n, in.err = n, nil; n > 0 {
+	in.n, in.err = n, nil
+	if n > 0 {
 		if in.into == nil {
 			in.left = b[:n]
 		}
 		return true
 	}
+
 	in.release()
 	switch {
 	case errors.Is(err, unix.EAGAIN):

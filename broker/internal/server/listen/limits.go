@@ -16,23 +16,24 @@ type Limits struct {
 	Conns      int            // in total
 	ConnsPerIP int            // per address
 	PerIP      map[string]int // overrides of ConnsPerIP, keyed by net.IP.String
-	// Throttle returns how long to delay a new connection, or false to refuse it. The delay for a rate
-	// that all addresses share must not exceed patience, and there must be none if that is 0. It must not block, and
+	// Throttle returns how long to delay a new connection, or false to refuse it. The delay for a rate that all addresses
+	// share must not exceed maxDelay. If maxDelay is 0, there must be no delay for any rate. Throttle must not block, and
 	// may be nil.
-	Throttle func(ip string, patience time.Duration) (d time.Duration, ok bool)
+	Throttle func(ip string, maxDelay time.Duration) (d time.Duration, ok bool)
 }
 
 // SetLimits replaces Options.MaxConns and MaxConnsPerIP. The caller must not modify l.PerIP afterwards.
 func (s *Server) SetLimits(l Limits) { s.limits.Store(&l) }
 
-// makeRoom returns an error if c would exceed a limit. At Limits.Conns, a dominant address loses a connection instead.
-// Callers hold mu.
-func (s *Server) makeRoom(c *conn) error {
+// enforceLimits returns an error if c would exceed a limit. At Limits.Conns, an address that holds more than its fair
+// share loses a connection instead. Callers hold mu.
+func (s *Server) enforceLimits(c *conn) error {
 	l := s.limits.Load()
 	per, own := l.PerIP[c.ip]
 	if !own {
 		per = l.ConnsPerIP
 	}
+
 	switch {
 	case c.listener.RequiresAuth && !s.unauthenticated.Admits(c.ip, 1, maxUnauthenticated(l.Conns)):
 		s.noteFull("half of the connections that the broker allows have yet to authenticate")
@@ -40,7 +41,11 @@ func (s *Server) makeRoom(c *conn) error {
 			s.unauthenticated.Used(), largestOf(&s.unauthenticated))
 	case c.ip != "" && s.perIP.Held(c.ip) >= int64(per):
 		return fmt.Errorf("max.connections.per.ip reached: the limit is %d", per)
-	case len(s.conns) >= l.Conns-s.reserved(c.listener) && !s.displaceFor(c):
+	case len(s.conns) >= l.Conns-s.reserved(c.listener):
+		displaced := s.displaceFor(c)
+		if displaced {
+			return nil
+		}
 		s.noteFull("all connections that the broker allows are open")
 		return fmt.Errorf("max.connections reached: %d connections are open, %s", len(s.conns), largestOf(&s.perIP))
 	}
@@ -57,8 +62,8 @@ func largestOf(l *fair.Ledger) string {
 	return fmt.Sprintf("%d of them from %s", n, cmp.Or(ip, "this process or the Unix socket"))
 }
 
-// displaceFor closes the longest idle connection of the address that must give way to c, if there is one. Callers hold
-// mu.
+// displaceFor frees a slot for c, if another address holds more than its fair share. It closes that address's longest
+// idle connection. Callers hold mu.
 func (s *Server) displaceFor(c *conn) bool {
 	idlest, found := fair.Victim(&s.perIP, c.ip, maps.Keys(s.conns), func(o *conn) fair.Use {
 		return fair.Use{Holder: o.ip, Active: o.active.Load(), Exempt: o.ip == "" || o.listener.Reserve != 0}
@@ -66,20 +71,22 @@ func (s *Server) displaceFor(c *conn) bool {
 	if !found {
 		return false
 	}
+
 	why := fmt.Sprintf("max.connections reached: %d connections are open, %s, which gives way", len(s.conns), largestOf(&s.perIP))
 	s.remove(idlest)
-	s.wg.Go(func() { // without mu
-		s.turnAway(idlest, "connection closed", errors.New(why))
+	// Logging and closing run in another goroutine, so that they do not hold mu.
+	s.wg.Go(func() {
+		s.reportRefusal(idlest, "connection closed", errors.New(why))
 		idlest.close()
 	})
 	return true
 }
 
-// The longest delays for a shared rate. The address with the most delayed connections has the shorter one, so that it
-// cannot use up a rate that all addresses share.
+// These are the longest delays for a rate that all addresses share. The address with the most delayed connections has the
+// shorter one, so that it cannot use up that rate.
 const (
-	shortPatience = time.Second
-	longPatience  = 2 * time.Second
+	shortMaxDelay = time.Second
+	longMaxDelay  = 2 * time.Second
 )
 
 // maxDelayed caps the delayed connections. They hold no slot of the other limits, but each has a file descriptor.
@@ -94,16 +101,18 @@ func (s *Server) throttle(c *conn) (time.Duration, error) {
 	if l.Throttle == nil || c.ip == "" {
 		return 0, nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	patience := longPatience
+	maxDelay := longMaxDelay
 	if largest, _ := s.delayed.Largest(); largest == c.ip {
-		patience = shortPatience
+		maxDelay = shortMaxDelay
 	}
 	if !s.delayed.Admits(c.ip, 1, maxDelayed(l.Conns)) {
-		patience = 0
+		maxDelay = 0
 	}
-	d, ok := l.Throttle(c.ip, patience)
+
+	d, ok := l.Throttle(c.ip, maxDelay)
 	if !ok {
 		return 0, errRate
 	}

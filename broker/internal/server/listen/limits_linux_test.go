@@ -65,13 +65,13 @@ func TestDelayedConnectionsHoldNoSlot(t *testing.T) {
 	s, _ := serveFake(t, newFake(t), Options{})
 	var mu sync.Mutex
 	last := map[string]time.Duration{}
-	s.SetLimits(Limits{Conns: 4, ConnsPerIP: 4, Throttle: func(ip string, patience time.Duration) (time.Duration, bool) {
+	s.SetLimits(Limits{Conns: 4, ConnsPerIP: 4, Throttle: func(ip string, maxDelay time.Duration) (time.Duration, bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if last[ip] = patience; ip == careless {
-			return time.Hour, patience > 0
+		if last[ip] = maxDelay; ip == careless {
+			return time.Hour, maxDelay > 0
 		}
-		return time.Nanosecond, patience > 0
+		return time.Nanosecond, maxDelay > 0
 	}})
 	for range 50 {
 		connectFrom(t, s, careless)
@@ -84,7 +84,7 @@ func TestDelayedConnectionsHoldNoSlot(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if last[careful] != longPatience {
+	if last[careful] != longMaxDelay {
 		t.Errorf("the other address may wait for %v", last[careful])
 	}
 }
@@ -96,10 +96,10 @@ func TestUnauthenticatedConnectionsLeaveAReserve(t *testing.T) {
 	defer s.mu.Unlock()
 	s.unauthenticated.Add(careless, 16)
 	sasl := &acceptor{Listener: Listener{RequiresAuth: true}}
-	if err := s.makeRoom(&conn{listener: sasl, ip: careless}); err == nil || !strings.Contains(err.Error(), "16 of them from "+careless) {
+	if err := s.enforceLimits(&conn{listener: sasl, ip: careless}); err == nil || !strings.Contains(err.Error(), "16 of them from "+careless) {
 		t.Errorf("the address that has them all: %v", err)
 	}
-	if err := s.makeRoom(&conn{listener: sasl, ip: careful}); err != nil {
+	if err := s.enforceLimits(&conn{listener: sasl, ip: careful}); err != nil {
 		t.Errorf("another address: %v", err)
 	}
 }

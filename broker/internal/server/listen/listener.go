@@ -20,18 +20,18 @@ type Listener struct {
 	Socket   net.Listener // owned by the Server after Serve
 	Name     string       // as configured
 	Protocol string       // the security.protocol that clients need, for log messages
-	// nil: plaintext. Called per connection, so a reloaded certificate applies at once
+	// TLS is nil for plaintext. It is called for each connection, so a reloaded certificate applies at once.
 	TLS            func() *tls.Config
 	AllowPlaintext bool // with TLS, also accept plaintext connections
-	// issuers of trusted client certificates, for log messages; may be nil
+	// TrustedIssuers lists the issuers of trusted client certificates, for log messages. It may be nil.
 	TrustedIssuers func() []string
 	User           func(*tls.ConnectionState) (string, error) // maps a client certificate to a user; may be nil
-	// required; called in the connection's own goroutine, after the handshake
+	// NewSession is required. It is called in the connection's own goroutine, after the handshake.
 	NewSession func(Peer) Session
 	Reserve    int // connection slots that other listeners leave free for this one
-	// its clients (brokers) send a TLS alert when they reject the certificate
+	// SendsAlerts is set if the clients are brokers, which send a TLS alert when they reject the certificate.
 	SendsAlerts bool
-	// connections start unauthenticated, until their Session (a Restricter) says otherwise
+	// RequiresAuth makes connections count as unauthenticated, until their Session (a Restricter) says otherwise.
 	RequiresAuth bool
 }
 
@@ -44,7 +44,7 @@ type Peer struct {
 	UID      int                  // of the client process on a Unix socket; otherwise -1
 	Close    func()               // closes the connection immediately; idempotent and safe for concurrent use
 	Ready    func()               // signals that an Inliner may be ready; safe for concurrent use, never waits for the client
-	Work     *Work                // that the Session has yet to charge, and may add to
+	Work     *Work                // the work that the Session has yet to charge; the Session may add to it
 }
 
 // setUp performs the TLS handshake, if any, and creates the session.
@@ -56,6 +56,7 @@ func (c *conn) setUp() (err error) {
 			return err
 		}
 	}
+
 	secured := c.listener.TLS != nil
 	if secured && c.listener.AllowPlaintext {
 		if secured, err = c.peekTLS(); err != nil {
@@ -72,15 +73,20 @@ func (c *conn) setUp() (err error) {
 			}
 		}
 	}
+
 	c.session = c.listener.NewSession(peer)
-	if c.send, err = newSender(c.stream, &c.s.Sent, c.s.o.WriteTimeout); err == nil {
-		c.send.scratch = &c.s.scratch
-		c.send.tlsSocket, c.send.work = c.tlsSocket, &c.work
-		if c.send.raw != nil {
-			c.send.raw = newTimedSocket(c.send.raw, &c.work)
-		}
+
+	c.send, err = newSender(c.stream, &c.s.Sent, c.s.o.WriteTimeout)
+	if err != nil {
+		return err
 	}
-	return err
+	c.send.scratch = &c.s.scratch
+	c.send.tlsSocket = c.tlsSocket
+	c.send.work = &c.work
+	if c.send.raw != nil {
+		c.send.raw = newTimedSocket(c.send.raw, &c.work)
+	}
+	return nil
 }
 
 // peerUID returns the user ID of the process at the other end of a Unix socket.
@@ -142,7 +148,9 @@ func (s *Server) accept(d *acceptor) {
 func (s *Server) admit(d *acceptor, nc net.Conn) {
 	c := newConn(s, d, nc)
 	s.initSocket(c)
-	switch delay, err := s.throttle(c); {
+
+	delay, err := s.throttle(c)
+	switch {
 	case err != nil:
 		s.refuse(c, err)
 	case delay > 0:
@@ -167,17 +175,18 @@ func (s *Server) start(c *conn) {
 }
 
 func (s *Server) refuse(c *conn, err error) {
-	s.turnAway(c, "connection refused", err)
+	s.reportRefusal(c, "connection refused", err)
 	if errors.Is(err, ErrShutdown) {
 		c.socket.resetOnClose() // See ErrReset.
 	}
-	_ = c.nc.Close() // nothing was sent or read
+	_ = c.nc.Close() // Nothing was sent or read, so an error loses nothing.
 }
 
-// turnAway counts and reports a connection that a limit closes.
-func (s *Server) turnAway(c *conn, what string, err error) {
+// reportRefusal counts and reports a connection that a limit closes.
+func (s *Server) reportRefusal(c *conn, what string, err error) {
 	s.Refused.Add(1)
-	kind, _, _ := strings.Cut(err.Error(), ":") // without the counts
+	// Log lines are limited by kind. The kind omits the counts after the colon, which keep changing.
+	kind, _, _ := strings.Cut(err.Error(), ":")
 	s.warnings.warn(what+c.ip+kind, what, "remote", c.nc.RemoteAddr(), "err", err)
 	s.o.OnRefused(c.listener.Name, c.ip, err.Error())
 }
@@ -188,15 +197,18 @@ func (s *Server) register(c *conn) error {
 	if s.draining {
 		return ErrShutdown
 	}
-	if err := s.makeRoom(c); err != nil {
+	if err := s.enforceLimits(c); err != nil {
 		return err
 	}
-	c.ctx, c.cancel = context.WithCancelCause(s.ctx) // not earlier: s.ctx would retain the context of a refused connection
+
+	// The context is created only now, because s.ctx would retain that of a refused connection.
+	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	s.conns[c] = struct{}{}
 	s.perIP.Add(c.ip, 1)
 	c.active.Store(s.Received.Load())
 	c.listener.conns++
-	if c.unauthenticated = c.listener.RequiresAuth; c.unauthenticated {
+	c.unauthenticated = c.listener.RequiresAuth
+	if c.unauthenticated {
 		s.unauthenticated.Add(c.ip, 1)
 	}
 	return nil

@@ -6,7 +6,7 @@ import "slices"
 // a client that stops reading keeps its loans, and other clients get copies once the lenders have reached their limits.
 type loans struct {
 	open   []loan // in the order of sending
-	bytes  int    // of open
+	bytes  int    // the sum of the open loans
 	resets bool   // closing the socket discards its queue
 }
 
@@ -25,14 +25,18 @@ func (s *sender) lend(sp Span) bool {
 	if end == nil {
 		return false
 	}
-	s.resetOnClose(true) // or the queue would outlive the connection, and its loans, by minutes
-	s.loans.open, s.loans.bytes = append(s.loans.open, loan{sp.Size(), end}), s.loans.bytes+sp.Size()
+
+	// The loans end with the connection. After an orderly close, the kernel could keep the pages in its queue for minutes.
+	s.resetOnClose(true)
+	s.loans.open = append(s.loans.open, loan{sp.Size(), end})
+	s.loans.bytes += sp.Size()
 	return true
 }
 
-// settleLoans ends the loans that the client has acknowledged. It runs before the next response, and not sooner: a client
-// on this machine acknowledges pages while its own socket still refers to them, but reads them before its next request.
-func (s *sender) settleLoans() {
+// endAckedLoans ends the loans whose bytes the client has acknowledged. It runs before the next response, and not sooner.
+// A client on this machine acknowledges pages while its own socket still refers to them, but it reads them before its
+// next request.
+func (s *sender) endAckedLoans() {
 	if len(s.loans.open) == 0 {
 		return
 	}
@@ -53,7 +57,8 @@ func (l *loans) endAllBut(last int) {
 
 // allowOrderlyClose lets the socket send its queue after it is closed, unless that holds lent pages.
 func (s *sender) allowOrderlyClose() {
-	if s.settleLoans(); len(s.loans.open) == 0 {
+	s.endAckedLoans()
+	if len(s.loans.open) == 0 {
 		s.resetOnClose(false)
 	}
 }
@@ -63,9 +68,11 @@ func (s *sender) resetOnClose(on bool) {
 	if !ok || s.loans.resets == on {
 		return
 	}
+	s.loans.resets = on
+
 	seconds := -1
-	if s.loans.resets = on; on {
+	if on {
 		seconds = 0
 	}
-	_ = tcp.SetLinger(seconds) // fails only if it is closed already
+	_ = tcp.SetLinger(seconds) // This fails only if the socket is closed already.
 }

@@ -44,7 +44,8 @@ func unreadLoan(t *testing.T, open *int) (s *sender, here io.Closer, there io.Re
 func TestLoanLastsUntilTheClientHasRead(t *testing.T) {
 	open := 0
 	s, here, there, size := unreadLoan(t, &open)
-	if s.settleLoans(); open == 0 {
+	s.endAckedLoans()
+	if open == 0 {
 		t.Fatal("a loan has ended while the socket has its pages")
 	}
 	if _, err := io.CopyN(io.Discard, there, int64(size)); err != nil {

@@ -101,9 +101,12 @@ func (o *Out) flattenBelow(size int) error {
 	if len(o.spans) == 0 {
 		return nil
 	}
+
+	// The result is built in a second buffer, and the old one takes its place in the pool.
 	spare := outs.Get().(*[]byte)
 	defer outs.Put(spare)
 	flat := slices.Grow((*spare)[:0], o.flatBytes(size))
+
 	kept := o.spans[:0]
 	from := 0
 	for i, s := range o.spans {
@@ -113,6 +116,7 @@ func (o *Out) flattenBelow(size int) error {
 			kept = append(kept, splice{len(flat), s.span})
 			continue
 		}
+
 		before := len(flat)
 		var err error
 		flat, err = s.span.AppendTo(flat)
@@ -120,13 +124,18 @@ func (o *Out) flattenBelow(size int) error {
 			err = fmt.Errorf("span of %d bytes returned %d: %w", s.span.Size(), len(flat)-before, io.ErrUnexpectedEOF)
 		}
 		if err != nil {
+			// reset must release exactly the spans that have not been released here.
 			o.spans = slices.Concat(kept, o.spans[i:])
 			return err
 		}
 		o.inSpan -= s.span.Size()
 		s.span.Release()
 	}
-	o.buf, o.spans, *spare = append(flat, o.buf[from:]...), kept, reusable(o.buf)
+
+	flat = append(flat, o.buf[from:]...)
+	*spare = reusable(o.buf)
+	o.buf = flat
+	o.spans = kept
 	return nil
 }
 

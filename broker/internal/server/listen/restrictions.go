@@ -38,10 +38,13 @@ func (c *conn) applyRestrictions(fr *frameReader) error {
 		c.closing = true
 		return errSessionEnded
 	case b.Unauthenticated:
-		fr.limit, c.authDeadline = min(c.s.o.MaxRequestBytes, b.FrameBytes), b.Deadline
+		fr.limit = min(c.s.o.MaxRequestBytes, b.FrameBytes)
+		c.authDeadline = b.Deadline
 		return nil
 	}
-	fr.limit, c.authDeadline = c.s.o.MaxRequestBytes, time.Time{}
+
+	fr.limit = c.s.o.MaxRequestBytes
+	c.authDeadline = time.Time{}
 	c.markAuthenticated()
 	return nil
 }

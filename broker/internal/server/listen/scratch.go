@@ -18,7 +18,8 @@ func (s *sender) borrow(n int) bool {
 	if n <= freeScratch || s.scratch == nil {
 		return true
 	}
-	if s.scratch.used.Add(int64(n)) > s.scratch.size {
+	used := s.scratch.used.Add(int64(n))
+	if used > s.scratch.size {
 		s.scratch.used.Add(-int64(n))
 		return false
 	}

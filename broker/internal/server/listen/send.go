@@ -43,7 +43,7 @@ type sender struct {
 	borrowed int64    // from scratch
 	loans    loans
 
-	// The callback of raw.Write for bytes, with its arguments and result, kept here so that a response allocates nothing.
+	// The callback of raw.Write, its arguments and its result are fields, so that a response allocates nothing.
 	callback func(uintptr) bool
 	unsent   []byte
 	flags    int
@@ -55,7 +55,7 @@ func newSender(c net.Conn, count *Counters, timeout time.Duration) (*sender, err
 	s := &sender{conn: c, count: count, timeout: timeout}
 	sc, ok := c.(syscall.Conn)
 	if !ok {
-		return s, nil // TLS, or a pipe in tests
+		return s, nil // TLS and in-process pipes have no descriptor.
 	}
 	raw, err := sc.SyscallConn()
 	if err != nil {
@@ -69,17 +69,22 @@ func newSender(c net.Conn, count *Counters, timeout time.Duration) (*sender, err
 func (s *sender) send(o *Out) error {
 	defer o.reset()
 	defer s.repay()
-	s.settleLoans()
+	s.endAckedLoans()
+
+	// Copying a small span into the buffer is cheaper than a system call for it.
 	if s.raw != nil && len(o.spans) > 0 && s.borrow(o.flatBytes(copyBelow)) {
 		begin := Now()
 		err := o.flattenBelow(copyBelow)
-		if s.work.Since(begin); err != nil {
+		s.work.Since(begin)
+		if err != nil {
 			return err
 		}
 	}
+	// A client that does not read pins the whole buffer, so its spare capacity is either counted or dropped (L8).
 	if !s.borrow(cap(o.buf) - len(o.buf)) {
 		o.buf = slices.Clone(o.buf)
 	}
+
 	defer s.disarm()
 	if s.tlsSocket != nil {
 		return s.sendTLS(o)
@@ -87,6 +92,8 @@ func (s *sender) send(o *Out) error {
 	if s.raw == nil {
 		return s.sendChunks(o, true)
 	}
+
+	// On a bare socket, the buffer's bytes alternate with the spans, which are sent from where they are.
 	from := 0
 	for _, sp := range o.spans {
 		if err := s.bytes(o.buf[from:sp.at], msgMore); err != nil {
@@ -119,7 +126,8 @@ func (s *sender) sendTLS(o *Out) error {
 
 // beginStep lets the next write of a chunk wait for the client until a new deadline. It sends what TLS has kept.
 func (s *sender) beginStep() error {
-	s.arm() // first, because the reader's writes may wait from now on too
+	// The deadline comes first, because the reader's writes may wait from now on too.
+	s.arm()
 	if s.tlsSocket == nil {
 		return nil
 	}
@@ -130,7 +138,7 @@ func (s *sender) beginStep() error {
 // runtime timer.
 func (s *sender) arm() {
 	s.armed = true
-	_ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout)) // an error shows at the next write
+	_ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout)) // An error shows at the next write.
 }
 
 func (s *sender) disarm() {
@@ -146,9 +154,12 @@ func (s *sender) bytes(b []byte, flags int) error {
 		return nil
 	}
 	s.count.CopiedBytes.Add(int64(len(b)))
-	s.unsent, s.flags, s.err = b, flags, nil
+	s.unsent = b
+	s.flags = flags
+	s.err = nil
 	err := s.raw.Write(s.callback)
-	if s.unsent = nil; err == nil && s.err != nil {
+	s.unsent = nil
+	if err == nil && s.err != nil {
 		err = fmt.Errorf("send: %w", s.err)
 	}
 	return err
@@ -168,10 +179,16 @@ func (s *sender) try(b []byte) (rest []byte, done bool) {
 	if s.tlsSocket != nil {
 		return s.tryTLS(b)
 	}
-	s.settleLoans()
-	s.unsent, s.flags, s.noWait = b, 0, true
+	s.endAckedLoans()
+
+	s.unsent = b
+	s.flags = 0
+	s.noWait = true
 	_ = s.raw.Write(s.callback)
-	rest, s.unsent, s.noWait = s.unsent, nil, false
+	rest = s.unsent
+	s.unsent = nil
+	s.noWait = false
+
 	s.count.CopiedBytes.Add(int64(len(b) - len(rest)))
 	return rest, len(rest) == 0
 }
@@ -182,7 +199,8 @@ func (s *sender) tryTLS(b []byte) (rest []byte, done bool) {
 		return b, false
 	}
 	defer s.work.Since(Now())
-	if _, err := s.conn.Write(b); err != nil { // crypto/tls returns it again for every later write
+	// The writer will see this error, because crypto/tls returns it again for every later write.
+	if _, err := s.conn.Write(b); err != nil {
 		return b, false
 	}
 	s.count.CopiedBytes.Add(int64(len(b)))
@@ -203,10 +221,13 @@ func (s *sender) write(fd uintptr) bool {
 			s.err = err
 			return true
 		}
-		s.unsent, progress = s.unsent[n:], true
+		s.unsent = s.unsent[n:]
+		progress = true
 	}
+
+	// The next step must not inherit what is left of this step's deadline.
 	if s.armed {
-		s.arm() // for the next step
+		s.arm()
 	}
 	return true
 }
@@ -224,6 +245,7 @@ func (s *sender) span(sp Span) error {
 		}
 		return s.bytes(b, 0)
 	}
+
 	left := sp.Size()
 	s.count.SendfileBytes.Add(int64(left))
 	return s.retry(func(fd int) (bool, error) {
@@ -279,7 +301,8 @@ func (s *sender) retry(f func(fd int) (done bool, err error)) error {
 		if werr := s.raw.Write(func(fd uintptr) bool {
 			done, err = f(int(fd))
 			full := errors.Is(err, unix.EAGAIN)
-			if full != s.armed { // the first wait, or progress after one
+			// The deadline is set at the first wait, and renewed whenever a call makes progress after that.
+			if full != s.armed {
 				s.arm()
 			}
 			return !full

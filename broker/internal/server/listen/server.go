@@ -130,16 +130,19 @@ var ErrShutdown = errors.New("the broker is shutting down")
 func Serve(listeners []Listener, o Options) *Server {
 	o.defaults()
 	s := &Server{o: o, budget: newFrameBudget(o.BudgetBytes), conns: map[*conn]struct{}{}}
-	s.warnings.log, s.scratch.size = o.Logger, o.BudgetBytes/16
+	s.warnings.log = o.Logger
+	s.scratch.size = o.BudgetBytes / 16
 	s.SetLimits(Limits{Conns: o.MaxConns, ConnsPerIP: o.MaxConnsPerIP})
 	s.accepting, s.drained = context.WithCancel(context.Background())
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+
 	if o.SocketBytes > 0 {
 		s.wg.Go(s.watchSockets)
 	}
 	for _, d := range listeners {
 		s.listeners = append(s.listeners, &acceptor{Listener: d})
 	}
+
 	for _, d := range s.listeners {
 		s.wg.Go(func() { s.accept(d) })
 	}
@@ -190,8 +193,10 @@ func (s *Server) Drain() (err error) {
 	if again {
 		return nil
 	}
+
 	for _, d := range s.listeners {
-		if e := d.Socket.Close(); !errors.Is(e, net.ErrClosed) { // its creator may have closed it first
+		// The socket's creator may have closed it first.
+		if e := d.Socket.Close(); !errors.Is(e, net.ErrClosed) {
 			err = errors.Join(err, e)
 		}
 	}
@@ -203,7 +208,7 @@ func (s *Server) Drain() (err error) {
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.Drain()
 	done := make(chan struct{})
-	go func() { // awaited below
+	go func() {
 		s.wg.Wait()
 		close(done)
 	}()
@@ -211,6 +216,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-done:
 	case <-ctx.Done():
 	}
+
 	s.cancel(ErrShutdown)
 	s.mu.Lock()
 	for c := range s.conns {

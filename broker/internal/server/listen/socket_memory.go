@@ -21,10 +21,11 @@ import (
 // The server leaves receive buffers to the kernel and the operator, although a disk stall can fill them all. Three ways to
 // bound them were rejected. Rationing their capacity lets idle connections keep a distant producer's buffer small.
 // Discarding unread requests loses those with acks=0. Reducing a buffer makes the kernel drop packets for which it has
-// advertised room, and the client's retransmission timeout then doubles throughout the stall.
+// advertised a window, and the client's retransmission timeout then doubles throughout the stall.
 
 const (
-	urgentAbove = 2 // times the budget
+	// urgentAbove is the multiple of the budget above which stalled connections are reset sooner.
+	urgentAbove = 2
 
 	shortSampleInterval = 10 * time.Millisecond
 	longSampleInterval  = 200 * time.Millisecond
@@ -48,12 +49,12 @@ func socketShare(budget int64, conns int) int64 {
 // socketState is what the server knows of a connection's buffers. After initSocket, only watchSockets changes it.
 type socketState struct {
 	tcp   *net.TCPConn  // nil for other connections
-	rtt   time.Duration // of the handshake
+	rtt   time.Duration // measured in the TCP handshake
 	share int64
 
 	memory     sockets.Memory // at the last sample
 	active     int64          // conn.active at the last sample
-	kind       RequestKind    // of conn.traffic at the last sample
+	kind       RequestKind    // conn.traffic's kind at the last sample
 	progressed time.Time
 }
 
@@ -143,6 +144,7 @@ func stalledConsumers(budget int64, conns []*conn, now time.Time) (reset []*conn
 	if used <= budget {
 		return nil
 	}
+
 	share := budget / int64(len(conns))
 	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(b.socket.held(), a.socket.held()) })
 	for _, c := range conns {
@@ -166,7 +168,7 @@ var errUnreadResponses = errors.New("socket buffers exceed their share of the me
 func (s *Server) reset(stalled []*conn) {
 	for _, c := range stalled {
 		s.o.Refusals.Add("stalled connections", errUnreadResponses.Error())
-		s.turnAway(c, "stalled connection reset", errUnreadResponses)
+		s.reportRefusal(c, "stalled connection reset", errUnreadResponses)
 		c.socket.resetOnClose()
 		c.close()
 	}
@@ -179,8 +181,8 @@ func (k *socketState) resetOnClose() {
 	}
 }
 
-// discardUnsent makes a close discard what the client has not made room for. The kernel would keep that for minutes,
-// outside the budget.
+// discardUnsent makes a close discard the bytes that do not fit the client's receive window. The kernel would keep
+// them for minutes, outside the budget.
 func (k *socketState) discardUnsent() {
 	if k.tcp != nil && sockets.InfoOf(k.tcp).UnsentBytes > 0 {
 		k.resetOnClose()

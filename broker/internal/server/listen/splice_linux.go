@@ -15,6 +15,8 @@ func (s *sender) splice(bufs [][]byte) (rest [][]byte, err error) {
 	if !ok {
 		return bufs, nil
 	}
+
+	// Each round puts as many pages into the pipe as fit, and then moves them all to the socket.
 	var vec [16]unix.Iovec
 	for len(bufs) > 0 {
 		n := min(len(bufs), len(vec))
@@ -32,7 +34,8 @@ func (s *sender) splice(bufs [][]byte) (rest [][]byte, err error) {
 			left -= int(max(n, 0))
 			return left == 0, err
 		}); err != nil {
-			splicePipes.discard(p) // it is not empty
+			// The pipe still holds pages of this response, so it cannot be reused.
+			splicePipes.discard(p)
 			return nil, err
 		}
 	}
@@ -50,7 +53,7 @@ func (s *sender) queuedBytes() (n int, ok bool) {
 // maxPipes bounds the file descriptors of splice. A slow reader holds a pipe while it is waited for.
 const maxPipes = 8
 
-// pipePool keeps empty splicePipes.
+// pipePool keeps empty pipes for reuse.
 type pipePool struct {
 	mu   sync.Mutex
 	idle [][2]int
@@ -70,7 +73,7 @@ func (x *pipePool) get() (p [2]int, ok bool) {
 		return p, false
 	}
 	x.open++
-	_, _ = unix.FcntlInt(uintptr(p[1]), unix.F_SETPIPE_SZ, maxSendfile) // a smaller pipe only takes more calls
+	_, _ = unix.FcntlInt(uintptr(p[1]), unix.F_SETPIPE_SZ, maxSendfile) // A smaller pipe only takes more calls.
 	return p, true
 }
 

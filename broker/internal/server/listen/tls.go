@@ -23,15 +23,18 @@ func (c *conn) handshake() (*tls.ConnectionState, error) {
 	}
 	c.tlsSocket = socket
 	t := tls.Server(c.tlsSocket, c.listener.TLS())
+
 	c.deadline(handshakeTimeout)
-	_ = c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) // an error shows at the next write
+	_ = c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) // An error shows at the next write.
 	begin := c.tlsSocket.reading.now()
 	if err := t.Handshake(); err != nil {
 		c.listener.failedHandshakes.Add(1)
-		c.linger() // so that the client receives the alert
+		// An immediate close could reset the connection before the client has received the alert.
+		c.linger()
 		return nil, c.explainHandshake(err)
 	}
 	c.work.Add(c.tlsSocket.reading.now() - begin)
+
 	c.tlsSocket.stopWaiting()
 	_ = c.nc.SetWriteDeadline(time.Time{})
 	c.listener.handshakes.Add(1)
@@ -55,6 +58,7 @@ func (c *conn) peekTLS() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("socket: %w", err)
 	}
+
 	c.deadline(handshakeTimeout)
 	var first [1]byte
 	var n int
@@ -67,7 +71,8 @@ func (c *conn) peekTLS() (bool, error) {
 			}
 		}
 	})
-	if err = errors.Join(err, peeked); err == nil && n == 0 {
+	err = errors.Join(err, peeked)
+	if err == nil && n == 0 {
 		err = io.EOF
 	}
 	return first[0] == tlsHandshakeByte, err
@@ -98,6 +103,8 @@ func (c *conn) explainHandshake(err error) error {
 	case errors.Is(err, io.EOF), isReset(err):
 		return err
 	}
+
+	// The client may have sent an alert. crypto/tls does not export the type of such errors, so their text is matched.
 	if alert, ok := c.tlsSocket.lastAlert(); ok {
 		err = fmt.Errorf("remote error: %w", alert)
 	}
@@ -141,7 +148,7 @@ func (d *acceptor) silentClose() error {
 		return io.EOF
 	}
 	now, last := time.Now().UnixNano(), d.lastSilentClose.Load()
-	if last != 0 && now-last < int64(silentCloseInterval) || !d.lastSilentClose.CompareAndSwap(last, now) {
+	if (last != 0 && now-last < int64(silentCloseInterval)) || !d.lastSilentClose.CompareAndSwap(last, now) {
 		return io.EOF
 	}
 	return errSilentClose

@@ -12,10 +12,11 @@ import (
 // tlsSocket sits between crypto/tls and the socket. crypto/tls writes each 16 KiB record separately; between hold and
 // release, tlsSocket batches them into larger writes.
 //
-// An inline response must not wait for the client, but crypto/tls cannot resume a partial write. Its reader also writes,
-// and holds the lock for all writes meanwhile. So writes wait only while the connection has a write deadline (L3): during the
-// handshake, after sender.beginStep, and in close_notify. Otherwise they return at once, and tlsSocket keeps what the
-// socket does not take.
+// An inline response must not wait for the client, but crypto/tls cannot resume a partial write. The connection's reader
+// must not wait in a write either: crypto/tls sends alerts and key updates from Read, and holds the lock for all writes
+// meanwhile. So writes wait only while the connection has a write deadline (L3): during the handshake, after
+// sender.beginStep, and in close_notify. Otherwise they return at once, and tlsSocket keeps what the socket does not
+// take.
 type tlsSocket struct {
 	net.Conn
 
@@ -118,7 +119,8 @@ func (g *tlsSocket) resumeWaiting() (err error) {
 	if len(g.unsent) > 0 {
 		_, err = g.write(g.unsent)
 	}
-	g.noWait, g.unsent = false, nil
+	g.noWait = false
+	g.unsent = nil
 	return err
 }
 

@@ -10,9 +10,9 @@ import (
 // responses. Waiting for the client is not work. It is safe for concurrent use, and a nil Work counts nothing.
 type Work struct{ nanos atomic.Int64 }
 
-// maxStretch caps one measurement. A longer one has mostly waited for a stalled disk or for a processor, which must not
-// put the client into debt.
-const maxStretch = 100 * time.Millisecond
+// maxMeasurement caps one measurement. A longer one has mostly waited for a stalled disk or for a processor, which must
+// not count against the client's quota.
+const maxMeasurement = 100 * time.Millisecond
 
 var epoch = time.Now()
 
@@ -25,7 +25,7 @@ func (w *Work) Since(begin time.Duration) { w.Add(Now() - begin) }
 // Add adds d.
 func (w *Work) Add(d time.Duration) {
 	if w != nil && d > 0 {
-		w.nanos.Add(int64(min(d, maxStretch)))
+		w.nanos.Add(int64(min(d, maxMeasurement)))
 	}
 }
 
@@ -76,7 +76,7 @@ type workClock struct{ waited atomic.Int64 }
 
 func (c *workClock) now() time.Duration { return Now() - time.Duration(c.waited.Load()) }
 
-// skip removes the time since begin, except for the first part of it.
+// skip removes the time since begin from the clock, less the duration except.
 func (c *workClock) skip(begin, except time.Duration) {
 	c.waited.Add(int64(max(Now()-begin-except, 0)))
 }

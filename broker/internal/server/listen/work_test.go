@@ -52,7 +52,7 @@ func TestWaitingForTheClientIsNotWork(t *testing.T) {
 			t.Errorf("a write beneath TLS counts for %v", g.writing.now()-writing)
 		}
 
-		if w.Add(time.Hour); w.Take() != maxStretch {
+		if w.Add(time.Hour); w.Take() != maxMeasurement {
 			t.Error("a stall counts in full")
 		}
 	})
