@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Special timestamps, with the version that introduced each.
+// These timestamps have a special meaning. The numbers are the versions that introduced them.
 const (
 	latestTimestamp        = -1 // the high watermark
 	earliestTimestamp      = -2
@@ -32,17 +32,21 @@ var errUnsettled = errors.New("the new leader's high watermark has not caught up
 // errTimestamp is a special timestamp that the request's version does not know.
 var errTimestamp = errors.New("unsupported special timestamp")
 
+// listOffsets returns the offset for a timestamp in each partition.
 func listOffsets(r *request) (listen.Pending, error) {
 	var req wire.ListOffsetsRequest
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
+	// A partition that the request names twice gets an error, because two results for it would be ambiguous.
 	times := map[group.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			times[group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex}]++
 		}
 	}
+
 	resp := &wire.ListOffsetsResponse{Topics: make([]wire.ListOffsetsResponseTopic, len(req.Topics))}
 	var remote remoteLookups
 	for i, t := range req.Topics {
@@ -53,7 +57,7 @@ func listOffsets(r *request) (listen.Pending, error) {
 		for j, p := range t.Partitions {
 			out.Partitions[j].Default()
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
-			err := errPartitionTwice // two results for one partition would be ambiguous
+			err := errPartitionTwice
 			if denied != nil {
 				err = denied
 			} else if times[group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex}] == 1 {
@@ -77,6 +81,7 @@ func listCode(s *Server, version int16, err error) wire.ErrorCode {
 	return s.codeOf(err)
 }
 
+// listOne fills in one partition's result, or adds its lookup to remote if that may need tiered storage.
 func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isolation int8,
 	out *wire.ListOffsetsResponsePartition, remote *remoteLookups) error {
 	if isolation != readUncommitted && isolation != readCommitted {
@@ -86,7 +91,10 @@ func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isol
 	if err != nil {
 		return err
 	}
-	// An operator's commands may examine an isolated log. A mirror, which names the leader epoch, must not rely on it.
+
+	// A newer leader may have more records than an isolated broker, so that must not say where the log ends. An
+	// operator's commands are exempt, so that they can examine an isolated log. A mirror, which names the leader epoch,
+	// is not.
 	var stale error
 	if r.client != cliClientID || batch.Epoch(in.CurrentLeaderEpoch) != batch.NoEpoch {
 		stale = r.s.checkCurrent(p)
@@ -95,13 +103,16 @@ func listOne(r *request, topic string, in wire.ListOffsetsRequestPartition, isol
 	if stale != nil && (ts == latestTimestamp || ts == maxTimestamp) {
 		return stale
 	}
+
+	// An isolated broker must not say that no record matches either, because the record may be on the new leader.
 	checkFound := func(err error) error {
-		if err == nil && ts >= 0 && out.Offset < 0 { // the record may be on the new leader
+		if err == nil && ts >= 0 && out.Offset < 0 {
 			return stale
 		}
 		return err
 	}
-	if t.Tier.Enabled && (ts >= 0 || ts == maxTimestamp && r.version >= 7) {
+
+	if t.Tier.Enabled && (ts >= 0 || (ts == maxTimestamp && r.version >= 7)) {
 		s, version := r.s, r.version
 		*remote = append(*remote, func(ctx context.Context) {
 			if err := checkFound(fillTiered(ctx, s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p), p, ts, isolation, out)); err != nil {
@@ -132,6 +143,7 @@ func fillTiered(ctx context.Context, log tier.Log, p *partition.Partition, ts in
 	} else {
 		found, ok, err = log.OffsetForTime(ctx, ts)
 	}
+
 	settled := partition.Leader{Partition: p}.Settled()
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -155,6 +167,7 @@ func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, i
 	end := func() batch.Offset { return readableEnd(p, isolation) }
 	start := p.Start()
 	remote, tiered := r.s.Store.Image().Tiers.Pointer(t.ID, out.PartitionIndex)
+
 	switch {
 	case ts == latestTimestamp:
 		if err := awaitHighWatermark(r, p); err != nil {
@@ -168,7 +181,7 @@ func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, i
 		at(max(start, p.LogStart()))
 		out.LeaderEpoch = int32(p.EpochAt(batch.Offset(out.Offset)))
 	case ts == maxTimestamp && r.version >= 7:
-		// as in Kafka, there is no fallback if that record is uncommitted
+		// As in Kafka, there is no fallback if that record is uncommitted.
 		return fillFound(r, p, p.Log().MaxTimestamp, end, out)
 	case ts == latestTieredTimestamp && r.version >= 9:
 		if tiered && remote.End > remote.Start {

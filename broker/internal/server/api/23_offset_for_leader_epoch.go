@@ -16,6 +16,7 @@ func offsetForLeaderEpoch(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	resp := &wire.OffsetForLeaderEpochResponse{Topics: make([]wire.OffsetForLeaderEpochResponseTopic, len(req.Topics))}
 	var remote remoteLookups
 	broker := r.allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName)
@@ -40,21 +41,26 @@ func offsetForLeaderEpoch(r *request) (listen.Pending, error) {
 	return remote.respond(r, resp, 0), nil
 }
 
+// epochEnd fills in one partition's result, or adds its lookup to remote if that may need tiered storage.
 func epochEnd(r *request, topic string, in wire.OffsetForLeaderEpochRequestPartition, out *wire.OffsetForLeaderEpochResponsePartition,
 	remote *remoteLookups) error {
 	t, p, err := r.leaderPartition([]byte(topic), wire.UUID{}, false, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch))
 	if err != nil {
 		return err
 	}
-	// the current epoch includes uncommitted records, as in Kafka
+
 	if requested, current := batch.Epoch(in.LeaderEpoch), p.Epoch(); requested == current {
+		// As in Kafka, the current epoch includes uncommitted records.
 		out.LeaderEpoch, out.EndOffset = int32(requested), int64(p.Log().EndOffset())
-	} else if requested > current { // the undefined offset resets a consumer, like OFFSET_OUT_OF_RANGE
+	} else if requested > current {
+		// The result is an undefined offset, which resets a consumer as OFFSET_OUT_OF_RANGE does. So this broker first
+		// confirms that it is still the leader.
 		r.wait(func(ctx context.Context) { err = r.s.confirmLeader(ctx, t, in.PartitionIndex, p) })
 	} else if s := r.s; t.Tier.Enabled {
 		*remote = append(*remote, func(ctx context.Context) {
 			if epoch, end, ok, err := s.Tier.Log(t.Name, t.ID, in.PartitionIndex, p).EpochEnd(ctx, requested); err != nil {
-				out.ErrorCode = wire.CodeKafkaStorageError // also for a timeout: clients retry this one
+				// A timeout gets this code too, because clients retry it.
+				out.ErrorCode = wire.CodeKafkaStorageError
 			} else if ok {
 				out.LeaderEpoch, out.EndOffset = int32(epoch), int64(end)
 			}

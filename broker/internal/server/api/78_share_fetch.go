@@ -21,8 +21,8 @@ import (
 )
 
 // pendingShareFetch is a ShareFetch whose acknowledgements are applied. In the connection's writer it waits for their
-// commit, and then acquires records. An ordered group's locks need a commit too, so its fetch acquires first, and both
-// share one.
+// commit, and then acquires records. In an ordered group, acquiring records needs a commit too. Such a fetch therefore
+// acquires first, so that the locks and the acknowledgements share one commit.
 type pendingShareFetch struct {
 	caller
 	s            *Server
@@ -30,10 +30,10 @@ type pendingShareFetch struct {
 	version      int16
 	share        share.Request
 	acks         *shareAcks
-	fetches      bool // otherwise it only acknowledges
+	fetches      bool // false if the request only acknowledges
 	options      share.FetchOptions
 	throttleTime time.Duration
-	memory       reservation // set by settleMemory
+	memory       reservation // set by reserveResponse
 }
 
 func shareFetch(r *request) (listen.Pending, error) {
@@ -46,6 +46,7 @@ func shareFetch(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.refuseShareFetch(err, wait), nil
 	}
+
 	f := &pendingShareFetch{caller: r.caller, s: r.s, corr: r.corr, version: r.version, share: session,
 		acks:    r.acknowledgeShares(session.Session, req.Topics, req.IsRenewAck, false),
 		fetches: req.ShareSessionEpoch != wire.ShareSessionClose && !req.IsRenewAck,
@@ -65,6 +66,7 @@ func (r *request) shareFetchSession(req *wire.ShareFetchRequest) (s share.Reques
 	if err != nil {
 		return s, err
 	}
+
 	var add, forget []share.TopicPartition
 	acknowledges := false
 	for _, t := range req.Topics {
@@ -78,6 +80,7 @@ func (r *request) shareFetchSession(req *wire.ShareFetchRequest) (s share.Reques
 			forget = append(forget, share.TopicPartition{Topic: t.TopicID, Partition: p})
 		}
 	}
+
 	switch {
 	case req.ShareAcquireMode != wire.AcquireBatchOptimized && req.ShareAcquireMode != wire.AcquireRecordLimit:
 		err = fmt.Errorf("%w: unknown ShareAcquireMode %d", errShareRequest, req.ShareAcquireMode)
@@ -127,17 +130,23 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 			return err
 		}
 	}
+
 	var results []share.Result
 	if f.fetches {
-		debt := f.debt(quota.Fetch) // before acquiring: records that are locked must be sent
-		if f.throttle(debt); debt == 0 {
-			f.options.Resolve, f.options.GiveWay, f.options.Worked = f.resolve, f.memory.lease.Park(f.holder), f.session.work.Add
+		// The quota is checked before records are acquired, because records that are locked must be sent.
+		debt := f.debt(quota.Fetch)
+		f.throttle(debt)
+		if debt == 0 {
+			f.options.Resolve = f.resolve
+			f.options.GiveWay = f.memory.lease.Park(f.holder)
+			f.options.Worked = f.session.work.Add
 			results = f.share.Fetch(ctx, f.options)
 			if f.memory.lease.Unpark() && len(results) == 0 {
-				f.gaveWay(f.options.Deadline)
+				f.notePreempted(f.options.Deadline)
 			}
 		}
 	}
+
 	if ordered {
 		if err := f.acks.wait(ctx); err != nil {
 			for i := range results {
@@ -146,6 +155,8 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 			return err
 		}
 	}
+
+	// Building and encoding the response count against the request quota. The wait for memory between them does not.
 	begin := listen.Now()
 	resp, spans, size := f.response(results)
 	f.session.work.Since(begin)
@@ -156,6 +167,7 @@ func (f *pendingShareFetch) Finish(ctx context.Context, o *listen.Out) error {
 	if size > 0 {
 		f.throttle(f.charge(quota.Fetch, size))
 	}
+
 	resp.ThrottleTimeMs = throttleMs(f.throttleTime)
 	buf, cuts := wire.AppendShareFetchFrame(o.Bytes(), nil, f.corr, resp, f.version)
 	o.SetBytes(buf)
@@ -192,7 +204,8 @@ func (f *pendingShareFetch) reserveSpans(ctx context.Context, spans [][]engine.S
 // resolve implements share.FetchOptions.Resolve.
 func (f *pendingShareFetch) resolve(at share.TopicPartition) (share.Source, error) {
 	t, p, err := f.s.metadata.leaderPartition(nil, at.Topic, true, at.Partition, batch.NoEpoch)
-	if f.refreshACLs(); t != nil {
+	f.refreshACLs()
+	if t != nil {
 		err = cmp.Or(f.authorize(acl.Read, acl.Topic, t.Name), err)
 	}
 	if err == nil {
@@ -226,16 +239,19 @@ func (f *pendingShareFetch) response(results []share.Result) (_ *wire.ShareFetch
 	resp := &wire.ShareFetchResponse{AcquisitionLockTimeoutMs: int32(f.share.LockDuration().Milliseconds())}
 	hints := leaderHints{view: &f.s.metadata, listener: f.id.Listener}
 	for len(all) > 0 {
+		// Merge the entries of one partition. The stable sort has kept the fetch's result, if there is one, in front.
 		x := all[0]
 		for ; len(all) > 0 && order(x, all[0]) == 0; all = all[1:] {
 			x.ackErr = cmp.Or(x.ackErr, all[0].ackErr)
 		}
+
 		out := wire.ShareFetchResponsePartition{PartitionIndex: x.Partition, ErrorCode: f.s.codeOf(x.Err), ErrorMessage: message(x.Err),
 			AcknowledgeErrorCode: f.s.codeOf(x.ackErr), AcknowledgeErrorMessage: message(x.ackErr)}
 		if out.ErrorCode == wire.CodeKafkaStorageError && !errors.Is(x.Err, tier.ErrStore) {
 			f.s.Logger.Error("cannot read partition", "topic_id", wire.UUID(x.Topic), "partition", x.Partition, "err", x.Err)
 		}
 		out.CurrentLeader = hints.ofShare(x.TopicPartition, out.ErrorCode, out.AcknowledgeErrorCode)
+
 		for _, d := range x.Acquired {
 			out.AcquiredRecords = append(out.AcquiredRecords,
 				wire.AcquiredRecords{FirstOffset: int64(d.First), LastOffset: int64(d.Next - 1), DeliveryCount: d.Count})
@@ -244,8 +260,10 @@ func (f *pendingShareFetch) response(results []share.Result) (_ *wire.ShareFetch
 			out.RecordsSize += s.Size()
 		}
 		if out.RecordsSize > 0 {
-			spans, size = append(spans, x.Spans), size+out.RecordsSize
+			spans = append(spans, x.Spans)
+			size += out.RecordsSize
 		}
+
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != x.Topic {
 			resp.Topics = append(resp.Topics, wire.ShareFetchResponseTopic{TopicID: x.Topic})
 		}

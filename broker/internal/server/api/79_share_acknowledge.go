@@ -24,6 +24,7 @@ func shareAcknowledge(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
+
 	id, err := r.shareSessionID(req.GroupID, req.MemberID)
 	if err == nil && req.ShareSessionEpoch == wire.ShareSessionOpen {
 		err = fmt.Errorf("%w: only ShareFetch opens a session", share.ErrSessionEpoch)
@@ -35,15 +36,18 @@ func shareAcknowledge(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.respond(&wire.ShareAcknowledgeResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 	}
+
 	acks := r.acknowledgeShares(session.Session, req.Topics, req.IsRenewAck, true)
 	if req.ShareSessionEpoch == wire.ShareSessionClose {
 		session.Close()
 	}
+
 	s, hints := r.s, leaderHints{view: &r.s.metadata, listener: r.id.Listener}
 	return r.respondLater(acks.ready, func(ctx context.Context) (wire.Message, error) {
 		if err := acks.wait(ctx); err != nil {
 			return nil, err
 		}
+
 		resp := &wire.ShareAcknowledgeResponse{AcquisitionLockTimeoutMs: int32(session.LockDuration().Milliseconds())}
 		for _, a := range acks.all {
 			if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != a.Topic {
@@ -58,7 +62,7 @@ func shareAcknowledge(r *request) (listen.Pending, error) {
 	}), nil
 }
 
-// Limits of what a session retains.
+// A session retains its group ID and member ID, so their lengths are limited.
 const (
 	maxShareGroupID  = 1<<15 - 1
 	maxShareMemberID = 255 // clients send a UUID

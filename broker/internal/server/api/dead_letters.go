@@ -73,6 +73,7 @@ func (d DeadLetters) Write(ctx context.Context, name string, source int32, b bat
 	if leader == meta.NoBroker {
 		return fmt.Errorf("partition %d has no leader", index)
 	}
+
 	req := &wire.ProduceRequest{Acks: -1, TimeoutMs: int32(deadLetterTimeout.Milliseconds() / 2), Topics: []wire.ProduceRequestTopic{{
 		TopicID: wire.UUID(t.ID), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: index, Records: b}}}}}
 	var resp wire.ProduceResponse
@@ -82,6 +83,7 @@ func (d DeadLetters) Write(ctx context.Context, name string, source int32, b bat
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errDeadLetterResponse
 	}
+
 	switch p := resp.Topics[0].Partitions[0]; p.ErrorCode {
 	case wire.CodeNone:
 		return nil
@@ -134,10 +136,13 @@ type forwarder interface {
 func (d DeadLetters) send(ctx context.Context, to int32, version int16, req, resp wire.Message) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, deadLetterTimeout)
 	defer cancel()
+
 	node := strconv.Itoa(int(d.NodeID))
 	self := rpc.Caller{Principal: deadLetterPrincipal(node), Client: "streambus-dead-letters", Broker: node, Super: true}
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: self.Client, HasClientID: true}, req)
-	if frame = frame[wire.SizePrefixBytes:]; to == d.NodeID {
+	frame = frame[wire.SizePrefixBytes:]
+
+	if to == d.NodeID {
 		frame, err = forwarder(d).Forwarded(ctx, self, frame)
 	} else {
 		frame, err = d.Cluster.Peers.ProxyIdempotent(ctx, to, self, frame)
@@ -145,6 +150,7 @@ func (d DeadLetters) send(ctx context.Context, to int32, version int16, req, res
 	if err != nil {
 		return fmt.Errorf("broker %d: %w", to, err)
 	}
+
 	_, body, err := wire.DecodeResponseHeader(frame, req.Key(), version)
 	if err != nil {
 		return err

@@ -42,13 +42,15 @@ func (f *pendingFetch) aborted(p *partition.Partition, span engine.Span, from, u
 		span.Release()
 		return engine.Span{}, err
 	}
+
 	f.listed += len(f.abortedTxns)
 	listAborted(f.abortedTxns, out)
 	return span, nil
 }
 
 func listAborted(all []engine.AbortedTxn, out *wire.FetchResponsePartition) {
-	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(all)) // empty, not null
+	// The protocol distinguishes an empty list from a null one, and a read_committed consumer gets the former.
+	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(all))
 	for _, a := range all {
 		out.AbortedTransactions = append(out.AbortedTransactions,
 			wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})

@@ -27,19 +27,24 @@ func (f *pendingFetch) rack() string {
 // preferredReplica returns the broker to redirect the consumer to, or meta.NoBroker to serve it here.
 func (f *pendingFetch) preferredReplica(p *partition.Partition, from, high batch.Offset) int32 {
 	r := p.Role()
-	if r.Leads() && from < p.Start() { // followers never read the bucket
+	// Records below the local log can only be in the bucket, which followers never read.
+	if r.Leads() && from < p.Start() {
 		return meta.NoBroker
 	}
 	if r.Leads() {
 		return f.s.metadata.followerInRack(f.rack(), p, from)
 	}
+
 	if !slices.Contains(r.ISR, f.s.NodeID) {
 		return r.Leader
 	}
 	if from <= high {
 		return meta.NoBroker
 	}
-	if f.ahead = true; time.Now().Before(f.deadline) { // this follower may catch up
+
+	// The consumer is ahead of this follower, which has until the deadline to catch up.
+	f.ahead = true
+	if time.Now().Before(f.deadline) {
 		return meta.NoBroker
 	}
 	return r.Leader

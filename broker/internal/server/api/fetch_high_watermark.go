@@ -14,7 +14,8 @@ import (
 // highWatermarkWait is how long after its election a leader delays fetches, and also the longest delay of one fetch.
 const highWatermarkWait = 2 * time.Second
 
-// noteStaleHighWatermark makes the fetch wait and read again if a partition's high watermark may be stale. It must precede reading that.
+// noteStaleHighWatermark makes the fetch wait and read again if a partition's high watermark may be stale. The caller
+// must read the high watermark afterwards. Otherwise it could catch up in between, and the stale value would be sent.
 func (f *pendingFetch) noteStaleHighWatermark(p *partition.Partition) {
 	if f.highWatermarkWaitLeft(p) > 0 {
 		f.staleHighWatermarks = append(f.staleHighWatermarks, p)
@@ -30,15 +31,17 @@ func (f *pendingFetch) highWatermarkWaitLeft(p *partition.Partition) time.Durati
 	return highWatermarkWait - max(time.Since(since), f.highWatermarkWaited)
 }
 
-// awaitHighWatermarks waits for the partitions that noteStaleHighWatermark has found. Error: the context's.
+// awaitHighWatermarks waits for the partitions that noteStaleHighWatermark has found. It fails only if ctx ends.
 func (f *pendingFetch) awaitHighWatermarks(ctx context.Context) error {
 	f.spans.drop()
 	f.pause()
 	defer f.resume()
+
 	for _, p := range f.staleHighWatermarks {
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, f.highWatermarkWaitLeft(p))
-		_ = partition.Leader{Partition: p}.AwaitSettled(limited) // the next read reports a failure
+		// If the partition fails or loses its leadership meanwhile, the next read reports that.
+		_ = partition.Leader{Partition: p}.AwaitSettled(limited)
 		cancel()
 		f.highWatermarkWaited += time.Since(began)
 	}

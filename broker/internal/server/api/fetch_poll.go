@@ -172,6 +172,8 @@ func (f *pendingFetch) awaitLeadership(ctx context.Context) {
 	defer f.resume()
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
+
+	// The client may have seen newer metadata than this broker. If the wait times out, the next read reports the error.
 	f.s.metadata.catchUp(ctx)
 	_ = f.s.Topics.Until(ctx, func() bool {
 		return !slices.ContainsFunc(f.set.topics, func(t wire.FetchRequestTopic) bool {
@@ -184,7 +186,9 @@ func (f *pendingFetch) awaitLeadership(ctx context.Context) {
 	})
 }
 
-// checkOutOfRange returns the error that replaces OFFSET_OUT_OF_RANGE while this broker may be stale, or nil.
+// checkOutOfRange returns the error that replaces OFFSET_OUT_OF_RANGE while this broker may be a deposed leader, or nil.
+// That code makes the consumer reset its position, so the leader of a replicated partition sends it only after
+// confirmOutOfRange has succeeded.
 func (f *pendingFetch) checkOutOfRange(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition) error {
 	topic, p, role, err := f.partition(t, in)
 	if err == nil {
@@ -193,6 +197,7 @@ func (f *pendingFetch) checkOutOfRange(t *wire.FetchRequestTopic, in *wire.Fetch
 	if err != nil || !role.Leads() || len(role.Replicas) <= 1 || f.confirmation == confirmationSucceeded {
 		return err
 	}
+
 	if f.confirmation == confirmationNotAsked {
 		f.outOfRange = append(f.outOfRange, leadership{topic, in.PartitionIndex, role})
 	}
@@ -212,12 +217,15 @@ func (f *pendingFetch) confirmOutOfRange(ctx context.Context) {
 	}
 }
 
-// wait waits until a partition has new records. more is false on timeout or shutdown, and if the fetch gives way.
+// wait waits until a partition has new records. more is false on timeout or shutdown, and if the fetch is preempted.
 func (f *pendingFetch) wait(ctx context.Context, left time.Duration) (more bool, err error) {
 	defer f.session.waiter.unwatchAll()
-	if !f.park() {
-		return true, nil // a partition changed meanwhile
+	if !f.watchPartitions() {
+		// A partition has changed since the read.
+		return true, nil
 	}
+
+	// The session watches its idle partitions, which this fetch has not read.
 	var idleChanged <-chan struct{}
 	if f.fetchSession != nil {
 		idleChanged = f.fetchSession.reader.C
@@ -225,21 +233,27 @@ func (f *pendingFetch) wait(ctx context.Context, left time.Duration) (more bool,
 	f.pause()
 	more, err = f.session.waiter.wait(ctx, left, idleChanged, f.s.Draining, f.memory.lease.Park(f.holder))
 	f.resume()
+
+	// Other requests may have claimed the fetch's memory meanwhile. The fetch then responds now, or after one more read
+	// if it has also been woken.
 	if f.memory.lease.Unpark() {
-		if f.noWait = true; !more && err == nil { // otherwise it responds after one more read
-			f.gaveWay(f.deadline)
+		f.noWait = true
+		if !more && err == nil {
+			f.notePreempted(f.deadline)
 		}
 	}
 	return more, err
 }
 
-// park registers for each partition's high watermark to advance. It returns false if one already has.
-func (f *pendingFetch) park() bool {
+// watchPartitions asks each partition to wake the fetch when its high watermark advances. It returns false if one already
+// has, or if this broker no longer serves the partition.
+func (f *pendingFetch) watchPartitions() bool {
 	for i := range f.set.topics {
 		t := &f.set.topics[i]
 		for j := range t.Partitions {
+			// The client has already seen this error, or the fetch would not wait.
 			if f.resp.Topics[i].Partitions[j].ErrorCode != wire.CodeNone {
-				continue // an error that the client has seen
+				continue
 			}
 			_, p, _, err := f.partition(t, &t.Partitions[j])
 			if err != nil || !f.session.waiter.watch(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {

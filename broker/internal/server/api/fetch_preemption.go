@@ -4,14 +4,17 @@ import (
 	"time"
 )
 
-// maxGiveWay caps the pause of a consumer whose fetch has given way. It is the default of fetch.max.wait.ms.
-const maxGiveWay = 500 * time.Millisecond
+// A fetch holds its memory reservation while it waits for records. When other requests need that memory, the pool preempts
+// a waiting fetch (memory.Lease.Park), which then responds early.
 
-// gaveWay is called when a waiting fetch responds early to release its memory. The connection spends the rest of the wait
-// muted, when it holds nothing. Otherwise the consumers would displace each other without a pause.
-func (c *caller) gaveWay(deadline time.Time) {
-	c.session.mute(min(time.Until(deadline), maxGiveWay))
-	if s := c.session.s; s.gaveWayLogged.Due(time.Now(), time.Minute) {
+// maxPreemptionPause caps the pause of a consumer whose fetch was preempted. It is the default of fetch.max.wait.ms.
+const maxPreemptionPause = 500 * time.Millisecond
+
+// notePreempted mutes the connection of a preempted fetch for the rest of its wait, during which it holds no memory.
+// Otherwise the consumers would preempt each other without a pause.
+func (c *caller) notePreempted(deadline time.Time) {
+	c.session.mute(min(time.Until(deadline), maxPreemptionPause))
+	if s := c.session.s; s.preemptionLogged.Due(time.Now(), time.Minute) {
 		s.Logger.Warn("waiting fetches have used up their memory, so those of the largest holder respond early; "+
 			"let its consumers poll fewer partitions, or raise the broker's memory limit", "largest_holder", c.holder, "client_id", clip(c.client))
 	}

@@ -50,7 +50,7 @@ func (f *fixture) start(ctx context.Context, t *testing.T, version int16, m wire
 
 // Fetches that would wait for an hour fill their memory. Another user's fetch takes that of one of them, which gets a
 // response and a pause, and keeps its connection.
-func TestWaitingFetchesGiveWay(t *testing.T) {
+func TestWaitingFetchesArePreempted(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")
 	f.Draining = nil
@@ -81,7 +81,7 @@ func TestWaitingFetchesGiveWay(t *testing.T) {
 }
 
 // One user gets all fetch sessions and all of their partitions, and loses some to another.
-func TestFetchSessionsGiveWay(t *testing.T) {
+func TestLargestHolderLosesFetchSessions(t *testing.T) {
 	for name, limits := range map[string][2]int{"slots": {12, 1000}, "partitions": {1000, 12}} {
 		s, now := newFetchSessions(limits[0]), time.Now()
 		s.maxParts = limits[1]

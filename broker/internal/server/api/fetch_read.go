@@ -21,11 +21,20 @@ func (f *pendingFetch) read() (repeat bool) {
 	if f.fetchSession != nil {
 		f.set = f.fetchSession.fetchSet(f.req.SessionEpoch, f.began, f.aclVersion)
 	}
+
+	// Discard the results of the previous read. The memory that it has reserved stays reserved.
 	f.spans.drop()
 	clear(f.idle)
-	f.idle, f.outOfRange, f.staleHighWatermarks = f.idle[:0], nil, nil
+	f.idle = f.idle[:0]
+	f.outOfRange = nil
+	f.staleHighWatermarks = nil
 	f.resetResponse(wire.CodeNone)
-	f.ahead, f.full, f.listed, f.unread, f.remote = false, false, 0, 0, remoteReads{reserved: f.remote.reserved}
+	f.ahead = false
+	f.full = false
+	f.listed = 0
+	f.unread = 0
+	f.remote = remoteReads{reserved: f.remote.reserved}
+
 	prefetched := false
 	for i := range f.set.topics {
 		t := &f.set.topics[i]
@@ -42,21 +51,29 @@ func (f *pendingFetch) read() (repeat bool) {
 			if errors.Is(err, engine.ErrOffsetOutOfRange) {
 				err = cmp.Or(f.checkOutOfRange(t, &t.Partitions[j]), err)
 			}
+
+			// A new error is sent at once. One that the client has already seen is delayed (repeatedErrorDelay).
 			if err != nil {
 				setFetchError(f.s, t, out, err)
 				known := f.set.alreadySent(len(f.spans.all), out.ErrorCode)
-				repeat, f.noWait = repeat || known, f.noWait || !known
+				repeat = repeat || known
+				f.noWait = f.noWait || !known
 				if !known && f.leadershipWait == leadershipWaitUnneeded && mayBeStale(err) {
 					f.leadershipWait = leadershipWaitDue
 				}
 			}
-			if f.spans.add(span, from); span.Cold() && !prefetched {
+
+			// If this partition was read from the disk, the others probably will be too. The disk can read them all at once.
+			f.spans.add(span, from)
+			if span.Cold() && !prefetched {
 				prefetched = true
 				f.prefetch(i, j+1)
 			}
 		}
 	}
-	f.noWait = f.noWait || len(f.spans.all) == 0 && !f.set.hasIdle
+
+	// A fetch without any partition has nothing to wait for.
+	f.noWait = f.noWait || (len(f.spans.all) == 0 && !f.set.hasIdle)
 	return repeat
 }
 
@@ -73,9 +90,12 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	if err := p.Err(); err != nil {
 		return engine.Span{}, nil, err
 	}
+	// The leader sends its high watermark sooner to a follower that has consumers.
 	if !role.Leads() {
 		partition.Follower{Partition: p}.NoteConsumer()
 	}
+
+	// Report the partition's offsets, and find the upper bound of what this consumer may read.
 	f.noteStaleHighWatermark(p)
 	high, stable := p.Ends()
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(high), int64(stable), int64(p.LogStart())
@@ -83,6 +103,8 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	if f.req.IsolationLevel == readCommitted {
 		upper = stable
 	}
+
+	// A consumer at or beyond the end must not stay on an isolated broker, because a newer leader may have more records.
 	from := batch.Offset(in.FetchOffset)
 	switch {
 	case from > high:
@@ -93,10 +115,14 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	if err != nil {
 		return engine.Span{}, nil, err
 	}
+
 	if id := f.preferredReplica(p, from, high); id != meta.NoBroker {
-		f.noWait, out.PreferredReadReplica = true, id
+		f.noWait = true
+		out.PreferredReadReplica = id
 		return engine.Span{}, nil, nil
 	}
+
+	// The consumer has read everything, so its session may skip the partition until that changes.
 	if from == high && out.LogStartOffset <= int64(from) {
 		f.idle[len(f.idle)-1] = caughtUp{p, role}
 		if f.req.IsolationLevel == readCommitted && from == upper {
@@ -104,22 +130,30 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 		}
 		return engine.Span{}, nil, nil
 	}
+	// The consumer must wait if its offset is above the last stable offset, or if this follower has yet to reach it. On a
+	// leader, an offset above the high watermark goes on to the log, which decides whether it is out of range.
 	if from > upper && (from <= high || !p.Role().Leads()) {
 		return engine.Span{}, nil, nil
 	}
+
 	fits := max(min(int(in.PartitionMaxBytes), f.maxBytes-f.spans.bytes), 0)
-	if f.full || fits == 0 && f.spans.bytes > 0 {
+	if f.full || (fits == 0 && f.spans.bytes > 0) {
 		f.unread += fits
 		return engine.Span{}, nil, nil
 	}
+
+	// The local log of a tiered partition may still have deleted records, because it is trimmed later.
 	tiered := topic.Tier.Enabled
-	if tiered && from < batch.Offset(out.LogStartOffset) { // the local log may not be trimmed yet
+	if tiered && from < batch.Offset(out.LogStartOffset) {
 		return engine.Span{}, nil, engine.ErrOffsetOutOfRange
 	}
+
+	// Read the local log. If that lacks the offset, tiered storage may have it, but only the leader reads the bucket.
 	span, err := f.readLocal(p, from, upper, fits, out)
 	switch {
 	case tiered && errors.Is(err, engine.ErrOffsetOutOfRange) && !p.Role().Leads():
-		f.noWait, out.PreferredReadReplica = true, p.Role().Leader // followers never read the bucket
+		f.noWait = true
+		out.PreferredReadReplica = p.Role().Leader
 		return engine.Span{}, nil, nil
 	case tiered && errors.Is(err, engine.ErrOffsetOutOfRange):
 		return f.readRemote(topic, p, from, upper, fits, out)
@@ -141,8 +175,10 @@ func (f *pendingFetch) partition(t *wire.FetchRequestTopic,
 	if err != nil {
 		return nil, nil, nil, err
 	}
+
+	// As in Kafka, the epoch is checked before the leadership, so that a client with a newer epoch retries here.
 	role := p.Role()
-	if err := role.CheckEpoch(batch.Epoch(max(in.CurrentLeaderEpoch, -1))); err != nil { // before leadership, as in Kafka
+	if err := role.CheckEpoch(batch.Epoch(max(in.CurrentLeaderEpoch, -1))); err != nil {
 		return nil, nil, nil, err
 	}
 	if !role.Leads() && !f.canServeAsFollower(p, batch.Offset(in.FetchOffset)) {
@@ -154,22 +190,27 @@ func (f *pendingFetch) partition(t *wire.FetchRequestTopic,
 // readLocal reads from the local log. The span is empty if its first batch does not fit the response.
 func (f *pendingFetch) readLocal(p *partition.Partition, from, upper batch.Offset, fits int,
 	out *wire.FetchResponsePartition) (engine.Span, error) {
+	// Avoid reading a batch that is known not to fit.
 	if f.spans.bytes > 0 {
 		if size := replicalog.Of(p.Log()).Oversized(from, upper, fits); size > 0 {
 			f.leaveOut(size, fits)
 			return engine.Span{}, nil
 		}
 	}
+
 	span, err := p.Read(from, upper, fits)
+
 	// A read also stops at the end of a segment or of what a cache holds, and waiting would not extend it. So a partition
 	// with further records counts with its whole limit.
 	if span.Size() > 0 && span.Next() < upper {
 		f.unread += max(fits-span.Size(), 0)
 	}
+
 	switch {
 	case err != nil:
 		return engine.Span{}, err
-	case span.Size() > fits && f.spans.bytes > 0: // Oversized is only a hint.
+	case span.Size() > fits && f.spans.bytes > 0:
+		// Oversized is only a hint, and has missed this batch.
 		f.leaveOut(span.Size(), fits)
 		span.Release()
 		return engine.Span{}, nil
@@ -185,8 +226,9 @@ func (f *pendingFetch) leaveOut(size, fits int) {
 	f.unread += fits
 }
 
-// fills reports whether a batch that is left out ends a response with left bytes to spare. The batches of further partitions
-// would probably not fit either. But one huge batch must not keep the others out of a response that is mostly empty.
+// fills reports whether the response counts as full after a batch of size bytes was left out, with left bytes to spare.
+// If that batch exceeds them, those of further partitions would probably not fit either. But one huge batch must not keep
+// the others out of a response that is mostly empty.
 func (f *pendingFetch) fills(size, left int) bool { return size > left && left <= f.maxBytes-left }
 
 // prefetch starts the disk reads for the partitions from the j-th of the i-th topic on, as far as they fit the response.
@@ -203,6 +245,7 @@ func (f *pendingFetch) prefetch(i, j int) {
 			if err != nil || p.Err() != nil || !f.allowed(acl.Read, acl.Topic, topic.Name) {
 				continue
 			}
+
 			upper, stable := p.Ends()
 			if f.req.IsolationLevel == readCommitted {
 				upper = stable
@@ -217,11 +260,14 @@ func (f *pendingFetch) prefetch(i, j int) {
 	}
 }
 
-// setFetchError turns a response partition into an error.
+// setFetchError turns a response partition into an error. It clears the offsets, which are meaningless then.
 func setFetchError(s *Server, t *wire.FetchRequestTopic, out *wire.FetchResponsePartition, err error) {
 	index := out.PartitionIndex
-	out.Default() // offsets are meaningless with an error
-	out.PartitionIndex, out.ErrorCode, out.HighWatermark = index, s.codeOf(err), -1
+	out.Default()
+	out.PartitionIndex = index
+	out.ErrorCode = s.codeOf(err)
+	out.HighWatermark = -1
+
 	if out.ErrorCode == wire.CodeKafkaStorageError && !errors.Is(err, tier.ErrStore) {
 		name := string(t.Name) // empty if the client uses topic IDs
 		if topic := s.Topics.ByID(meta.UUID(t.TopicID)); topic != nil {

@@ -33,6 +33,8 @@ func (f *pendingFetch) readRemote(t *topics.Topic, p *partition.Partition, from,
 	if x.held >= maxRemoteBytes {
 		return engine.Span{}, nil, nil
 	}
+
+	// Only the response's first batch may exceed the limit (KIP-74).
 	log := f.s.Tier.Log(t.Name, t.ID, out.PartitionIndex, p)
 	maxBatch := math.MaxInt
 	if f.spans.bytes > 0 {
@@ -46,11 +48,13 @@ func (f *pendingFetch) readRemote(t *topics.Topic, p *partition.Partition, from,
 	if err != nil {
 		return engine.Span{}, nil, err
 	}
+
 	needed := got.Held + len(got.Aborted)*abortedBytes
 	if got.Size() > maxBatch || !f.reserveRemote(needed) {
 		got.Release()
 		return engine.Span{}, nil, nil
 	}
+
 	if f.req.IsolationLevel == readCommitted {
 		listAborted(got.Aborted, out)
 	}
@@ -58,6 +62,7 @@ func (f *pendingFetch) readRemote(t *topics.Topic, p *partition.Partition, from,
 	return got.Span, p, nil
 }
 
+// reserveRemote reserves memory for further remote records without waiting. If that fails, it notes how much is lacking.
 func (f *pendingFetch) reserveRemote(bytes int) bool {
 	x := &f.remote
 	if more := x.held + bytes - x.reserved; more > 0 {

@@ -22,7 +22,7 @@ import (
 //
 // As in Kafka, a session is not tied to a connection. It is tied to its principal, and is invisible to others.
 
-// fetchSessions is the broker's session cache. Lock order: its own, a session's, a partition's.
+// fetchSessions is the broker's session cache. Its lock is taken before a session's, and that before a partition's.
 type fetchSessions struct {
 	mu              sync.Mutex
 	slots           int // maximum sessions; 0 disables them
@@ -73,12 +73,14 @@ func hasLongName(r *wire.FetchRequest) bool {
 func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (*fetchSession, wire.ErrorCode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if r.SessionEpoch == 0 || r.SessionEpoch == -1 {
 		if r.SessionID != 0 {
 			s.end(s.get(owner, r.SessionID))
 		}
 		return nil, wire.CodeNone
 	}
+
 	f := s.get(owner, r.SessionID)
 	switch {
 	case f == nil:
@@ -92,11 +94,16 @@ func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool
 		s.end(f)
 		return nil, wire.CodeFetchSessionTopicIDError
 	}
+
 	before := len(f.index)
-	if f.update(r); len(f.index) != before {
+	f.update(r)
+	if len(f.index) != before {
 		s.parts.Add(owner, int64(len(f.index)-before))
 	}
-	if f.used = now; !s.makeSpace(&s.parts, s.maxParts, owner, 0, now) { // the client falls back to full fetches
+	f.used = now
+
+	// If the session has outgrown the cache, it ends, and the client falls back to full fetches.
+	if !s.makeSpace(&s.parts, s.maxParts, owner, 0, now) {
 		s.end(f)
 		return nil, wire.CodeFetchSessionIDNotFound
 	}
@@ -123,13 +130,16 @@ func (s *fetchSessions) create(owner string, r *wire.FetchRequest, resp *wire.Fe
 	f := newFetchSession(owner, byTopicID, now)
 	f.update(r)
 	f.recordFull(resp)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.makeSpace(&s.sessions, s.slots, owner, 1, now) || !s.makeSpace(&s.parts, s.maxParts, owner, len(f.index), now) {
 		return nil
 	}
+
+	// The ID is random, so that it cannot be guessed.
 	for f.id == 0 || s.byID[f.id] != nil {
-		f.id = 1 + rand.Int32N(1<<31-1) // random, so that IDs cannot be guessed
+		f.id = 1 + rand.Int32N(1<<31-1)
 	}
 	s.byID[f.id] = f
 	s.sessions.Add(owner, 1)
@@ -138,19 +148,21 @@ func (s *fetchSessions) create(owner string, r *wire.FetchRequest, resp *wire.Fe
 }
 
 // makeSpace reports whether n more of a pool fit its limit. If necessary it evicts idle sessions, and those of a
-// principal that must give way. Their consumers go on with full fetches.
+// principal that holds more than its fair share. Their consumers go on with full fetches.
 func (s *fetchSessions) makeSpace(pool *fair.Ledger, limit int, owner string, n int, now time.Time) bool {
 	for pool.Used()+int64(n) > int64(limit) {
 		largest, displaces := pool.Displaces(owner, int64(n))
 		var oldest *fetchSession
 		for _, f := range s.byID {
-			if (now.Sub(f.used) >= sessionIdle || displaces && f.owner == largest) && (oldest == nil || f.used.Before(oldest.used)) {
+			evictable := now.Sub(f.used) >= sessionIdle || (displaces && f.owner == largest)
+			if evictable && (oldest == nil || f.used.Before(oldest.used)) {
 				oldest = f
 			}
 		}
 		if oldest == nil {
 			return false
 		}
+
 		if now.Sub(oldest.used) < sessionIdle && s.logged.Due(time.Now(), time.Minute) {
 			s.logger.Warn("the fetch session cache is full, so the largest holder loses sessions and sends full fetches",
 				"largest_holder", largest, "sessions", s.sessions.Held(largest), "partitions", s.parts.Held(largest))

@@ -15,8 +15,8 @@ import (
 // becomes idle when the consumer has read all of it. It becomes active again when it wakes the session (new records, a
 // new role, a failure), or when a request names it.
 //
-// Other events wake nobody: a new log start offset, a better replica in the consumer's rack, an isolated broker. For
-// those, all partitions become active when a fetch begins after revisitInterval, or with new ACLs.
+// Other events do not wake the session: a new log start offset, a better replica in the consumer's rack, an isolated
+// broker. For those, all partitions become active when a fetch begins after revisitInterval, or with new ACLs.
 const revisitInterval = 100 * time.Millisecond
 
 // fetchSession is one session.
@@ -30,7 +30,7 @@ type fetchSession struct {
 	used time.Time
 
 	// Changed under both locks.
-	epoch int32 // of the next fetch; 0 once the session has ended
+	epoch int32 // the next fetch's epoch; 0 once the session has ended
 	index map[partKey]*sessionPart
 
 	mu        sync.Mutex
@@ -38,7 +38,7 @@ type fetchSession struct {
 	served    []*sessionPart // scratch
 	watched   map[*partition.Partition]*sessionPart
 	revisited time.Time
-	acls      uint64 // their version at that time
+	acls      uint64 // the version of the ACLs at the last revisit
 }
 
 type partKey struct {
@@ -53,7 +53,8 @@ type sessionPart struct {
 	high, start int64          // as last sent; -1: not yet
 	sentError   wire.ErrorCode // the last error sent since a request named the partition
 	active      bool
-	watches     *partition.Partition // with which the session's reader may be registered; nil: none
+	// watches is the partition with which the session's reader may be registered, or nil.
+	watches *partition.Partition
 }
 
 // fetchSet is the partitions that a fetch reads.
@@ -88,6 +89,7 @@ func (f *fetchSession) update(r *wire.FetchRequest) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.epoch = nextEpoch(f.epoch)
+
 	for _, t := range r.ForgottenTopics {
 		for _, i := range t.Partitions {
 			if p := f.index[f.key(t.Name, t.TopicID, i)]; p != nil {
@@ -99,6 +101,7 @@ func (f *fetchSession) update(r *wire.FetchRequest) {
 	if len(r.ForgottenTopics) > 0 {
 		f.active = slices.DeleteFunc(f.active, func(p *sessionPart) bool { return f.index[p.partKey] != p })
 	}
+
 	for _, t := range r.Topics {
 		for _, ask := range t.Partitions {
 			k := f.key(t.Name, t.TopicID, ask.PartitionIndex)
@@ -115,15 +118,18 @@ func (f *fetchSession) update(r *wire.FetchRequest) {
 
 func (f *fetchSession) activate(p *sessionPart) {
 	if !p.active {
-		p.active, f.active = true, append(f.active, p)
+		p.active = true
+		f.active = append(f.active, p)
 	}
 }
 
-// watch makes p idle until its partition changes. It returns false if that has happened since it was read in a role.
+// watch makes p idle until its partition changes. It returns false, and leaves p active, if the partition's high
+// watermark or role has changed since the fetch read it.
 func (f *fetchSession) watch(p *sessionPart, at caughtUp) bool {
 	if p.watches != at.partition {
 		f.unwatch(p)
-		p.watches, f.watched[at.partition] = at.partition, p
+		p.watches = at.partition
+		f.watched[at.partition] = p
 	}
 	p.active = !at.partition.Await(f.reader, batch.Offset(p.high)) || at.partition.Role() != at.role
 	return !p.active
@@ -145,7 +151,9 @@ func (f *fetchSession) close() {
 	for _, p := range f.watched {
 		f.unwatch(p)
 	}
-	f.reader.Wake() // a waiting fetch would miss new records
+
+	// A fetch that waits in this session would no longer be woken by new records.
+	f.reader.Wake()
 }
 
 // current reports whether the fetch with this epoch is still the session's latest. The caller holds mu.
@@ -157,17 +165,22 @@ func (f *fetchSession) fetchSet(epoch int32, began time.Time, acls uint64) (out 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.current(epoch) {
-		f.reader.Wake() // this fetch may have consumed the later one's signal
+		// This fetch may have consumed a signal that was meant for the later one.
+		f.reader.Wake()
 		return out
 	}
+
 	if acls != f.acls || began.Sub(f.revisited) >= revisitInterval {
 		f.acls, f.revisited = acls, began
 		for _, p := range f.watched {
 			f.activate(p)
 		}
 	}
+
+	// Activate the partitions that have woken the session. Their signal is consumed first, so that one which arrives
+	// later still wakes the fetch.
 	select {
-	case <-f.reader.C: // for the partitions that are taken next
+	case <-f.reader.C:
 	default:
 	}
 	for _, changed := range f.reader.TakeReady(math.MaxInt) {
@@ -175,12 +188,16 @@ func (f *fetchSession) fetchSet(epoch int32, began time.Time, acls uint64) (out 
 			f.activate(p)
 		}
 	}
+
+	// Consecutive partitions of one topic share an entry, which is a slice of requests.
 	requests, first := make([]wire.FetchRequestPartition, len(f.active)), 0
 	for i, p := range f.active {
 		if i == 0 || f.active[i-1].name != p.name || f.active[i-1].id != p.id {
-			out.topics, first = append(out.topics, wire.FetchRequestTopic{Name: []byte(p.name), TopicID: p.id}), i
+			out.topics = append(out.topics, wire.FetchRequestTopic{Name: []byte(p.name), TopicID: p.id})
+			first = i
 		}
-		requests[i], out.topics[len(out.topics)-1].Partitions = p.request, requests[first:i+1]
+		requests[i] = p.request
+		out.topics[len(out.topics)-1].Partitions = requests[first : i+1]
 		if p.sentError != wire.CodeNone && out.sentErrors == nil {
 			out.sentErrors = make([]wire.ErrorCode, len(f.active))
 		}
@@ -196,15 +213,18 @@ func (f *fetchSession) fetchSet(epoch int32, began time.Time, acls uint64) (out 
 func (p *sessionPart) record(out *wire.FetchResponsePartition) (changed bool) {
 	changed = out.ErrorCode != wire.CodeNone || out.RecordsSize > 0 || out.PreferredReadReplica >= 0 ||
 		out.HighWatermark != p.high || out.LogStartOffset != p.start
-	p.high, p.start, p.sentError = out.HighWatermark, out.LogStartOffset, out.ErrorCode
+	p.high = out.HighWatermark
+	p.start = out.LogStartOffset
+	p.sentError = out.ErrorCode
 	if out.ErrorCode != wire.CodeNone {
-		p.high = -1 // so that the next error-free result counts as changed
+		// This makes the next result without an error count as changed.
+		p.high = -1
 	}
 	return changed
 }
 
-// recordFull records the response that creates the session, which nobody shares yet. Partitions that returned records
-// move to the end, for fairness.
+// recordFull records the response that creates the session. It takes no lock, because the session is not in the cache
+// yet. Partitions that returned records move to the end, for fairness.
 func (f *fetchSession) recordFull(resp *wire.FetchResponse) {
 	served := map[*sessionPart]bool{}
 	for _, t := range resp.Topics {
@@ -235,6 +255,9 @@ func (f *fetchSession) finish(epoch int32, resp *wire.FetchResponse, idle []caug
 	if !f.current(epoch) {
 		return
 	}
+
+	// The response has the active partitions in their order. Both lists are filtered in place: the response keeps what
+	// has changed, and the active list keeps what cannot become idle.
 	visited, topics, n := f.active, resp.Topics[:0], 0
 	f.active = f.active[:0]
 	for _, t := range resp.Topics {
@@ -245,20 +268,31 @@ func (f *fetchSession) finish(epoch int32, resp *wire.FetchResponse, idle []caug
 			switch {
 			case out.RecordsSize > 0:
 				f.served = append(f.served, p)
-			case idle[n].partition == nil || !f.watch(p, idle[n]):
+			case idle[n].partition == nil:
 				f.active = append(f.active, p)
+			default:
+				nowIdle := f.watch(p, idle[n])
+				if !nowIdle {
+					f.active = append(f.active, p)
+				}
 			}
-			if n++; changed {
+			n++
+			if changed {
 				parts = append(parts, *out)
 			}
 		}
-		clear(t.Partitions[len(parts):]) // the memory is reused
-		if t.Partitions = parts; len(parts) > 0 {
+
+		// A later response reuses this memory, so no stale entries may remain in it.
+		clear(t.Partitions[len(parts):])
+		t.Partitions = parts
+		if len(parts) > 0 {
 			topics = append(topics, t)
 		}
 	}
 	clear(resp.Topics[len(topics):])
-	resp.Topics, f.active = topics, append(f.active, f.served...)
+	resp.Topics = topics
+
+	f.active = append(f.active, f.served...)
 	clear(f.served)
 	f.served = f.served[:0]
 }

@@ -15,7 +15,8 @@ type fetchedSpans struct {
 }
 
 func (x *fetchedSpans) add(span engine.Span, from *partition.Partition) {
-	x.all, x.from = append(x.all, span), append(x.from, from)
+	x.all = append(x.all, span)
+	x.from = append(x.from, from)
 	x.bytes += span.Size()
 }
 
@@ -25,7 +26,9 @@ func (x *fetchedSpans) drop() {
 		x.all[i].Release()
 	}
 	clear(x.from)
-	x.all, x.from, x.bytes = x.all[:0], x.from[:0], 0
+	x.all = x.all[:0]
+	x.from = x.from[:0]
+	x.bytes = 0
 }
 
 var _ listen.Lender = engine.Span{}
@@ -38,7 +41,9 @@ func (x *fetchedSpans) splice(o *listen.Out, cuts []wire.Cut) {
 			continue
 		}
 		x.from[i].Traffic.Sent(x.all[i].Size())
-		span := x.all[i] // owned by o from here
+
+		// o takes ownership of the span. Its slot is emptied, so that drop does not release it too.
+		span := x.all[i]
 		o.Splice(cuts[n].At, &span)
 		x.all[i] = engine.Span{}
 		n++

@@ -17,7 +17,7 @@ type fetchWaiter struct {
 	timer   *time.Timer // created on first use; stopped between waits
 }
 
-// waker returns what ends a wait.
+// waker returns the Reader that partitions and tiered storage wake to end a wait.
 func (x *fetchWaiter) waker() *partition.Reader {
 	if x.reader == nil {
 		x.reader = partition.NewReader()
@@ -34,8 +34,9 @@ func (x *fetchWaiter) watch(p *partition.Partition, high batch.Offset) bool {
 	return true
 }
 
-// wait waits until a watched partition has new records, or other is signaled. more is false on timeout or shutdown.
-func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, other, draining, giveWay <-chan struct{}) (more bool, err error) {
+// wait waits until a watched partition has new records, or other is signaled. more is false on timeout, shutdown or
+// preemption.
+func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, other, draining, preempted <-chan struct{}) (more bool, err error) {
 	var woken chan struct{} // nil if no partition is watched
 	if len(x.watched) > 0 {
 		woken = x.reader.C
@@ -46,6 +47,7 @@ func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, other, drain
 		x.timer.Reset(left)
 	}
 	defer x.timer.Stop()
+
 	select {
 	case <-woken:
 		return true, nil
@@ -55,7 +57,7 @@ func (x *fetchWaiter) wait(ctx context.Context, left time.Duration, other, drain
 		return false, nil
 	case <-draining:
 		return false, nil
-	case <-giveWay:
+	case <-preempted:
 		return false, nil
 	case <-ctx.Done():
 		return false, fmt.Errorf("fetch: %w", context.Cause(ctx))
@@ -68,7 +70,8 @@ func (x *fetchWaiter) unwatchAll() {
 		p.CancelAwait(x.reader)
 	}
 	clear(x.watched)
-	if x.watched = x.watched[:0]; cap(x.watched) > maxPooled {
+	x.watched = x.watched[:0]
+	if cap(x.watched) > maxPooled {
 		x.watched = nil
 	}
 }

@@ -55,7 +55,7 @@ func (s *Server) checkCurrent(p *partition.Partition) error {
 }
 
 // A consumer that is told that its position does not exist resets it, and repeats or skips records. A broker may be
-// deposed long before it counts as isolated, so before such a response it asks those who would know.
+// deposed long before it counts as isolated, so before such a response it asks the controller and the ISR.
 
 // leadership is a partition whose leader this broker believes itself to be.
 type leadership struct {
@@ -70,11 +70,13 @@ func (l *metadataView) confirmLeaderships(ctx context.Context, all ...leadership
 	var inSync []int32
 	replicated := false
 	for _, x := range all {
-		inSync, replicated = append(inSync, x.role.ISR...), replicated || len(x.role.Replicas) > 1
+		inSync = append(inSync, x.role.ISR...)
+		replicated = replicated || len(x.role.Replicas) > 1
 	}
 	if !replicated {
 		return true
 	}
+
 	slices.Sort(inSync)
 	l.CatchUp(ctx)
 	return l.CaughtUpWith(ctx, slices.Compact(inSync)) && !slices.ContainsFunc(all, func(x leadership) bool {

@@ -37,7 +37,9 @@ func (l *metadataView) leaderPartition(name []byte, id wire.UUID, byID bool, ind
 	if err != nil {
 		return t, nil, err
 	}
-	if err := p.Role().CheckEpoch(epoch); err != nil { // before leadership, so that a client with a newer epoch retries here
+
+	// The epoch is checked before the leadership, so that a client with a newer epoch retries here.
+	if err := p.Role().CheckEpoch(epoch); err != nil {
 		return t, nil, err
 	}
 	if r := p.Role(); !r.Leads() {
@@ -94,6 +96,7 @@ func (l *metadataView) awaitLeaders(ctx context.Context, requested []wire.Metada
 		l.catchUp(ctx)
 		leaders, _ = l.leadersOf(requested)
 	}
+
 	var all sync.WaitGroup
 	for _, id := range leaders {
 		all.Go(func() { l.Probe(ctx, id) })
@@ -128,8 +131,8 @@ func (r *request) awaitLeaderPartition(name []byte, id wire.UUID, byID bool, ind
 	return t, p, err
 }
 
-// wait blocks the request, and so its connection, in f. All waits of a request share one deadline of leaderWait, and do
-// not count against the client's quota.
+// wait blocks the request, and so its connection's reader, in f. All waits of a request share one deadline of leaderWait,
+// and do not count against the client's quota.
 func (r *request) wait(f func(ctx context.Context)) {
 	begin := time.Now()
 	if r.waitDeadline.IsZero() {
@@ -153,17 +156,21 @@ func (l *metadataView) confirmCoordinator(ctx context.Context, groups []string) 
 	if t == nil {
 		return true
 	}
+
 	var mine, inSync []int32
 	for _, id := range groups {
 		index := int32(partition.ForKey(id, t.Partitions))
 		if at, ok := l.replicas(t, index); ok && at.Leader == l.node {
-			mine, inSync = append(mine, index), append(inSync, at.ISR...)
+			mine = append(mine, index)
+			inSync = append(inSync, at.ISR...)
 		}
 	}
 	slices.Sort(inSync)
-	var names sync.WaitGroup
-	defer names.Wait()
-	names.Go(func() { l.CatchUp(ctx) })
+
+	// Catching up with the controller runs concurrently, and does not affect the result.
+	var catchingUp sync.WaitGroup
+	defer catchingUp.Wait()
+	catchingUp.Go(func() { l.CatchUp(ctx) })
 	return l.CaughtUpWith(ctx, slices.Compact(inSync)) &&
 		l.topics.Until(ctx, func() bool { return !slices.ContainsFunc(mine, func(i int32) bool { return l.roleChanging(t, i) }) }) == nil
 }
@@ -180,7 +187,7 @@ func (r *request) mayHaveMoved(ctx context.Context, group string) bool {
 }
 
 // awaitRebalance waits for a reply that may take a whole rebalance, unless the group may have moved meanwhile. Errors:
-// the context's, coordinators.ErrNotHere.
+// the context's, coordinators.ErrNotCoordinator.
 func awaitRebalance[T any](ctx context.Context, r *request, id string, reply *group.Reply[T]) (T, error) {
 	for {
 		soon, cancel := context.WithTimeout(ctx, time.Second)
@@ -213,7 +220,7 @@ func awaitCoordinator[C coordinators.Coordinator](r *request, all *coordinators.
 
 // mayBeStale reports whether err may only mean that the client's metadata is newer than this broker's.
 func mayBeStale(err error) bool {
-	return errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrDeposed) ||
+	return (errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrDeposed)) ||
 		errors.Is(err, partition.ErrUnknownEpoch) || errors.Is(err, topics.ErrNoTopic) ||
 		errors.Is(err, errTopicID) || errors.Is(err, topics.ErrPartition)
 }

@@ -22,11 +22,13 @@ func (all remoteLookups) respond(r *request, resp wire.Message, timeoutMs int32)
 	if len(all) == 0 {
 		return r.respond(resp)
 	}
+
 	timeout := time.Duration(timeoutMs) * time.Millisecond
 	if timeout <= 0 {
 		timeout = r.s.Topics.Live().View().Remote().ListOffsetsTimeout
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
+
 	done, finish := context.WithCancel(context.Background())
 	draining := r.s.Draining
 	go func() {
@@ -39,10 +41,12 @@ func (all remoteLookups) respond(r *request, resp wire.Message, timeoutMs int32)
 		}
 		_ = g.Wait()
 	}()
+
 	return r.respondLater(func() bool { return done.Err() != nil }, func(context.Context) (wire.Message, error) {
 		select {
 		case <-done.Done():
-		case <-draining: // shutdown does not wait for the bucket
+		case <-draining:
+			// A shutdown does not wait for the bucket.
 			cancel()
 			<-done.Done()
 		}

@@ -17,7 +17,7 @@ type measured struct {
 	s     *Server
 	key   wire.Key
 	begin time.Time
-	order *requestOrder // counts it as unsent; may be nil
+	order *requestOrder // counts the response as unsent; may be nil
 	lease *memory.Lease // nil: none
 }
 
@@ -35,7 +35,10 @@ func (s *Server) measure(k wire.Key, begin time.Time, p listen.Pending, err erro
 		return nil, nil
 	}
 	m := measureds.Get().(*measured)
-	m.Pending, m.s, m.key, m.begin = p, s, k, begin
+	m.Pending = p
+	m.s = s
+	m.key = k
+	m.begin = begin
 	return m, nil
 }
 

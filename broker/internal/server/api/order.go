@@ -16,8 +16,9 @@ type requestOrder struct {
 	unsent   atomic.Int32       // unsent responses that may be large
 	changes  []*delayedResponse // other mutating requests that may be unfinished
 	asleep   atomic.Bool        // the reader is waiting, possibly for a counter to reach 0
-	wake     chan struct{}      // capacity 1; created before asleep is first set, and read by others only after
-	ready    func()             // listen.Peer.Ready; nil without a connection
+	// wake has capacity 1. The reader creates it before it first sets asleep, and other goroutines use it only after that.
+	wake  chan struct{}
+	ready func() // listen.Peer.Ready; nil without a connection
 }
 
 // ordering is the table's column that says how a request is ordered on its connection.
@@ -60,8 +61,8 @@ func (o *requestOrder) await(ctx context.Context, at ordering) (waited bool, err
 		waited = true
 	}
 	if at == serial {
-		settled, err := o.awaitAll(ctx)
-		return waited || settled, err
+		hadEarlier, err := o.awaitAll(ctx)
+		return waited || hadEarlier, err
 	}
 	return waited, nil
 }
@@ -97,6 +98,7 @@ func (o *requestOrder) awaitAll(ctx context.Context) (waited bool, err error) {
 	return true, o.awaitZero(ctx, &o.unacked)
 }
 
+// sleep announces that the reader is about to wait.
 func (o *requestOrder) sleep() {
 	if o.wake == nil {
 		o.wake = make(chan struct{}, 1)
@@ -112,7 +114,7 @@ func (o *requestOrder) awaitChanges(ctx context.Context) error {
 	o.sleep()
 	defer o.asleep.Store(false)
 	for _, w := range o.changes {
-		w.settle(ctx)
+		w.await(ctx)
 	}
 	clear(o.changes)
 	o.changes = o.changes[:0]
@@ -124,11 +126,14 @@ func (o *requestOrder) awaitZero(ctx context.Context, count *atomic.Int32) error
 	if count.Load() == 0 {
 		return nil
 	}
-	o.sleep() // before reading the counter: finished checks asleep after decrementing
+
+	// The reader sets asleep before it reads the counter again, and finished checks asleep after it decrements the
+	// counter. So no wake-up is lost. A stale one only causes another check.
+	o.sleep()
 	defer o.asleep.Store(false)
 	for count.Load() > 0 {
 		select {
-		case <-o.wake: // possibly a stale token
+		case <-o.wake:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -22,6 +22,7 @@ func (r *request) refuseEach(cause error) (listen.Pending, error) {
 	if refusalOf(req, nil) == nil {
 		return nil, cause
 	}
+
 	err := r.decodeWithin(len(r.body)+len(r.body)/4, decodedElementBytes, func(limit int) (int, error) {
 		counts, err := wire.DecodeCounted(req, r.version, r.body, limit)
 		return counts.Elements, err
@@ -29,11 +30,13 @@ func (r *request) refuseEach(cause error) (listen.Pending, error) {
 	if err != nil {
 		return nil, cause
 	}
+
+	// Send the refusals with advice if that fits, and otherwise without.
 	for _, message := range []*string{new(oversizedAdvice), nil} {
 		resp := refusalOf(req, message)
 		if bytes, _ := r.memory.footprint(resp, r.version); resp.Len > 0 && bytes <= r.largest() {
 			p := r.respond(resp)
-			return p, r.settleMemory(p)
+			return p, r.reserveResponse(p)
 		}
 	}
 	return nil, cause

@@ -46,10 +46,13 @@ func (a *readyResponse) Finish(_ context.Context, o *listen.Out) error {
 			*at = max(*at, throttleMs(a.throttleTime))
 		}
 	}
+
 	o.SetBytes(wire.AppendResponseFrame(slices.Grow(o.Bytes(), a.size), a.corr, a.m, a.version))
 	a.s.Requests.Response(a.m.Key(), fields)
+
+	// From here on only the encoded response takes memory, so the reservation shrinks to its size.
 	a.m = nil
-	a.memory.tryResize(a.size) // only the encoding is left
+	a.memory.tryResize(a.size)
 	a.memory.stallsAfter(memory.StallTime)
 	return nil
 }
@@ -65,11 +68,11 @@ type delayedResponse struct {
 	throttleTime time.Duration
 	memory       reservation
 
-	once    sync.Once // guards the following fields
-	wait    func(ctx context.Context) (wire.Message, error)
-	m       wire.Message
-	err     error
-	settled atomic.Bool // once has completed
+	once sync.Once // guards the following fields
+	wait func(ctx context.Context) (wire.Message, error)
+	m    wire.Message
+	err  error
+	done atomic.Bool // once has completed
 }
 
 func (r *request) respondLater(ready func() bool, wait func(context.Context) (wire.Message, error)) listen.Pending {
@@ -77,7 +80,7 @@ func (r *request) respondLater(ready func() bool, wait func(context.Context) (wi
 }
 
 // respondAfterReplication is respondLater for a request that waits only for a coordinator's records. If they are not
-// replicated in time, onTimeout builds the response from group.ErrLate, which clients retry.
+// replicated in time, onTimeout builds the response from group.ErrCommitTimeout, which clients retry.
 func (r *request) respondAfterReplication(ready func() bool, wait func(context.Context) (wire.Message, error),
 	onTimeout func(err error) wire.Message) listen.Pending {
 	if r.s.Cluster == nil {
@@ -106,26 +109,29 @@ func (r *request) respondAfterWrite(done *partition.Future, build func(err error
 	}, build)
 }
 
-func (w *delayedResponse) Ready() bool { return w.settled.Load() || w.ready() }
+func (w *delayedResponse) Ready() bool { return w.done.Load() || w.ready() }
 
-// settle waits for the response. A second caller waits for the first, whose ctx is the same connection's.
-func (w *delayedResponse) settle(ctx context.Context) {
+// await waits for the response. A second caller waits for the first, whose ctx is the same connection's.
+func (w *delayedResponse) await(ctx context.Context) {
 	w.once.Do(func() {
 		w.m, w.err = w.wait(ctx)
-		w.wait = nil // release what it captured
-		w.settled.Store(true)
+		// Dropping the function frees what it has captured.
+		w.wait = nil
+		w.done.Store(true)
 	})
 }
 
 func (w *delayedResponse) throttle(d time.Duration) { w.throttleTime = d }
 
 func (w *delayedResponse) Finish(ctx context.Context, o *listen.Out) error {
-	w.settle(ctx)
+	w.await(ctx)
 	if w.err != nil {
 		return w.err
 	}
+
+	// requestOrder may retain w, which must not keep the response alive.
 	m := w.m
-	w.m = nil // requestOrder may retain w
+	w.m = nil
 	total, size := w.memory.footprint(m, w.version)
 	if err := w.memory.resize(ctx, total); err != nil {
 		return fmt.Errorf("%v %d: %w", m.Key(), w.version, err)

@@ -43,30 +43,40 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 	if req.TransactionalID == nil {
 		return a, nil
 	}
-	if err := r.session.order.awaitChanges(r.ctx); err != nil { // they may change this transaction
+
+	// The connection's earlier requests may change this transaction, so they must complete first.
+	if err := r.session.order.awaitChanges(r.ctx); err != nil {
 		return a, err
 	}
+
+	// Collect the partitions that the coordinator must verify, and their indexes in a.
 	var parts []txn.TopicPartition
-	var at []int // their indexes in a
+	var at []int
 	var producer txn.Producer
 	first := true
 	n := 0
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			part := &req.Topics[i].Partitions[j]
-			// for a batch that becomes appendable only after this check
+
+			// A partition that fails the checks below may pass them in appendBatch a moment later. Its batch is
+			// unverified then, so the default makes the producer retry.
 			a = append(a, batchAdmission{err: txn.ErrTryAgain})
 			topic, to, err := produceTarget(r, &req.Topics[i], part.PartitionIndex)
 			if err == nil && !r.allowed(acl.Write, acl.Topic, topic.Name) {
-				err = errTopicDenied // appendAll reports it; the partition must not join the transaction
+				// appendAll reports the denial. Here it only keeps the partition out of the transaction.
+				err = errTopicDenied
 			}
-			if err == nil && topic.Mirror { // the transaction's marker would take an offset of the source
+			// In a mirror topic, the transaction's marker would take an offset that belongs to a record of the source.
+			if err == nil && topic.Mirror {
 				err = errMirrored
 			}
 			if err == nil && !to.Role().Leads() {
 				err = partition.ErrNotLeader
 				a[n].err = err
 			}
+
+			// The coordinator is not asked about a partition in which the transaction is already open.
 			if b, bad := batch.First(part.Records); err == nil && bad == nil && b.Transactional() {
 				this := txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 				if first {
@@ -78,7 +88,8 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 				if l := a[n].guard; l != nil && l.Ongoing() {
 					a[n].err = nil
 				} else if this == producer {
-					parts, at = append(parts, txn.TopicPartition{Topic: topic.Name, Partition: part.PartitionIndex}), append(at, n)
+					parts = append(parts, txn.TopicPartition{Topic: topic.Name, Partition: part.PartitionIndex})
+					at = append(at, n)
 				} else {
 					a[n].err = fmt.Errorf("%w: a transactional request has batches of two producers, %d and %d",
 						errRecords, producer.ID, this.ID)
@@ -90,6 +101,8 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 	if len(parts) == 0 {
 		return a, nil
 	}
+
+	// From version 12 on, the coordinator adds the partitions to the transaction. Before that, it only verifies them.
 	errs, err := r.s.Txns.Any.Admit(r.ctx, string(req.TransactionalID), producer, parts, r.version >= 12)
 	if err != nil {
 		a.release()

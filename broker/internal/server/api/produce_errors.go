@@ -30,9 +30,12 @@ var (
 func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
 	part.BaseOffset, part.LogAppendTimeMs = -1, -1
 	part.ErrorCode, part.ErrorMessage = produceCode(s, err), message(err)
+
+	// After these two errors, a producer needs the log start offset to tell retention from a loss of its records.
 	if part.ErrorCode != wire.CodeOutOfOrderSequenceNumber && part.ErrorCode != wire.CodeUnknownProducerID {
-		part.LogStartOffset = -1 // after those two, a producer needs it to tell retention from a loss
+		part.LogStartOffset = -1
 	}
+
 	if bad := (*admit.Rejection)(nil); errors.As(err, &bad) {
 		part.RecordErrors = make([]wire.ProduceResponseRecordError, 0, len(bad.Records))
 		for _, f := range bad.Records {
@@ -59,10 +62,12 @@ func (p *pendingProduce) refuseAll(r *request, err error) {
 	}
 }
 
+// produceCode returns the error code for a refused batch.
 func produceCode(s *Server, err error) wire.ErrorCode {
 	if code, ok := errors.AsType[predecessorError](err); ok {
 		return wire.ErrorCode(code)
 	}
+
 	switch {
 	case errors.Is(err, errNotOneBatch), errors.Is(err, errRecords), errors.Is(err, batch.ErrMagic):
 		return wire.CodeInvalidRecord
@@ -79,7 +84,8 @@ func produceCode(s *Server, err error) wire.ErrorCode {
 	case errors.Is(err, errTimedOut):
 		return wire.CodeRequestTimedOut
 	case errors.Is(err, errNoRegistry):
-		return wire.CodeNotEnoughReplicas // retriable, without a metadata refresh
+		// Clients retry this error without refreshing their metadata.
+		return wire.CodeNotEnoughReplicas
 	case errors.Is(err, errISRShrank):
 		return wire.CodeNotEnoughReplicasAfterAppend
 	case errors.Is(err, admit.ErrTimestamp):

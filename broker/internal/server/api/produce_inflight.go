@@ -12,11 +12,11 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// spareStreams is for how many pairs of a producer and a partition a connection tracks uncommitted batches, beyond one for each
-// partition of the cluster.
+// A connection tracks uncommitted batches by stream, which is a pair of a producer and a partition. It may track one
+// stream for each partition of the cluster, and spareStreams more.
 const spareStreams = 1000
 
-// predecessorError is for a batch behind a refused one. Its value is the code of that refusal.
+// predecessorError refuses a batch whose predecessor was refused. Its value is the predecessor's error code.
 type predecessorError wire.ErrorCode
 
 func (predecessorError) Error() string {
@@ -51,16 +51,21 @@ func (r *request) remembersProducer(topic string, p *partition.Partition, b batc
 	if b.Transactional() && r.version >= 12 {
 		return true
 	}
+
 	image, id := r.s.Store.Image(), b.ProducerID()
 	kept := func(id batch.ProducerID) bool { return image.KeepsBatchesOf(topic, id) }
 	// In the first leader epoch, no batch can be in flight to an earlier leader, so there is no reason to be stricter than Kafka.
 	if p.Epoch() == 0 || !kept(id) {
 		return false
 	}
+
+	// The state of a recently created producer cannot have expired yet.
 	if image.IsNewProducer(id, r.s.Clock.Stamp()) &&
 		r.s.Topics.Live().View().Long("producer.id.expiration.ms") >= engine.MinProducerExpiration.Milliseconds() {
 		return true
 	}
+
+	// An older producer is remembered if the log has never forgotten any producer.
 	pools, unknown := p.Log().Control().ProducerPools(id)
 	return unknown && pools[0].Used <= maxCountedProducers && knowsAllProducers(p.Log(), kept)
 }

@@ -53,6 +53,7 @@ func appendMirrored(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceR
 	if !topic.Mirror {
 		return partition.ErrNoMirror
 	}
+
 	for rest := part.Records; len(rest) > 0; {
 		b, err := batch.First(rest)
 		if err == nil {
@@ -63,6 +64,8 @@ func appendMirrored(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceR
 		}
 		rest = rest[len(b):]
 	}
+
+	// Count the batches before the append, because the partition may report their commit before the append returns.
 	a.p.remaining.Add(1)
 	a.to = to
 	mirrors := func() bool { return r.s.Topics.Mirrors(topic.ID) }

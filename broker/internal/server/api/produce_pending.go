@@ -12,7 +12,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// pendingProduce is a produce request whose batches are not all committed yet.
+// pendingProduce is a produce request whose batches are not all committed yet. The partitions complete its acks, in any
+// order and from any goroutine. The last one signals done, and Finish then encodes the response.
 type pendingProduce struct {
 	s            *Server
 	corr         int32
@@ -28,12 +29,12 @@ type pendingProduce struct {
 	done         chan struct{} // capacity 1
 	phases       producePhases
 
-	listener string
-	deadline time.Time   // for replication; zero: no replicas to wait for
-	timer    *time.Timer // for deadline; created on first use
-	settled  atomic.Bool // removed from order
-	failed   atomic.Bool // the response has an error
-	capacity int         // partitions allocated in resp and acks
+	listener  string
+	deadline  time.Time   // for replication; zero: no replicas to wait for
+	timer     *time.Timer // for deadline; created on first use
+	unblocked atomic.Bool // order no longer counts this request
+	failed    atomic.Bool // the response has an error, or checkRetry may find one
+	capacity  int         // partitions allocated in resp and acks
 }
 
 // ack tracks the commit of one batch.
@@ -44,7 +45,8 @@ type ack struct {
 	err  error
 	done atomic.Bool // err is set
 
-	retry   *retry // nil unless the batch passed for a duplicate, which checkRetry must confirm
+	// retry is nil unless the engine took the batch for a duplicate, which checkRetry must confirm.
+	retry   *retry
 	arrival inflight.Arrival
 }
 
@@ -77,7 +79,8 @@ func resized[T any](capacity *int, s []T, n int) []T {
 // Done is called, usually by the engine, when the batch is committed or has failed. The request's last ack may write
 // the response (listen.Inliner).
 func (a *ack) Done(err error) {
-	if a.err = err; err != nil {
+	a.err = err
+	if err != nil {
 		a.p.failed.Store(true)
 	} else {
 		a.arrival.Commit()
@@ -86,11 +89,14 @@ func (a *ack) Done(err error) {
 	a.p.release()
 }
 
+// release counts down remaining, and completes the request at zero.
 func (p *pendingProduce) release() {
 	if p.remaining.Add(-1) == 0 {
 		p.phases.committed = time.Since(p.phases.began)
+
+		// Another request may reuse p as soon as done is signaled, so every use of p comes before that.
 		ready := p.order.ready
-		p.settle() // first: after done, p may be reused by another request
+		p.unblockLater()
 		p.done <- struct{}{}
 		if ready != nil {
 			ready()
@@ -98,10 +104,12 @@ func (p *pendingProduce) release() {
 	}
 }
 
-// settle unblocks the later requests of the connection that wait for this one.
-func (p *pendingProduce) settle() {
-	if !p.settled.Swap(true) {
-		// An eviction during a disk stall would drop the response, and the client's retry would duplicate the records.
+// unblockLater unblocks the later requests of the connection that wait for this one. Both the last commit and a timeout
+// call it, and only the first call has an effect.
+func (p *pendingProduce) unblockLater() {
+	if !p.unblocked.Swap(true) {
+		// The connection becomes evictable only now. An eviction during a disk stall would drop the response, and the
+		// client's retry would duplicate the records.
 		if p.lease != nil {
 			p.lease.StallsAfter(brokerDelay + memory.StallTime)
 		}
@@ -112,7 +120,8 @@ func (p *pendingProduce) settle() {
 // Ready implements listen.Pending.
 func (p *pendingProduce) Ready() bool { return len(p.done) > 0 }
 
-// Inline implements listen.Inliner. A short timeout needs the writer's timer, and an error may need a topic lookup.
+// Inline implements listen.Inliner. A request with a short timeout needs the writer's timer. One with an error needs the
+// writer too, because its response may look up a topic.
 func (p *pendingProduce) Inline() bool {
 	return !p.failed.Load() && (p.deadline.IsZero() || p.deadline.Sub(p.phases.began) >= listen.MaxInlineWait)
 }
@@ -124,8 +133,10 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
 	complete, err := p.wait(ctx)
 	if err != nil {
-		return err // p is not recycled: the engine may still complete its acks
+		// The partitions may still complete the acks, so p must not be recycled.
+		return err
 	}
+
 	defer p.work.Since(listen.Now())
 	for i := range p.acks {
 		if a := &p.acks[i]; !complete && a.to != nil && !a.done.Load() {
@@ -136,12 +147,16 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 			refuseBatch(p.s, a.part, err)
 		}
 	}
+
 	p.addLeaderHints()
 	p.resp.ThrottleTimeMs = throttleMs(p.throttleTime)
 	o.SetBytes(wire.AppendResponseFrame(o.Bytes(), p.corr, &p.resp, p.version))
 	p.s.Requests.Response(wire.KeyProduce, &p.resp)
-	if complete { // otherwise the partitions still hold its acks
-		p.resp.Reset() // a slow client must not pin the frame through its names
+
+	// After a timeout the partitions still hold the acks, so only a complete request is recycled. Its references to the
+	// frame are cleared at once, so that a slow client does not pin that memory.
+	if complete {
+		p.resp.Reset()
 		clear(p.acks)
 		o.Hold((*unsentProduce)(p))
 	}
@@ -169,6 +184,7 @@ func (p *pendingProduce) wait(ctx context.Context) (complete bool, err error) {
 			return false, context.Cause(ctx)
 		}
 	}
+
 	if p.timer == nil {
 		p.timer = time.NewTimer(time.Until(p.deadline))
 	} else {
@@ -179,7 +195,7 @@ func (p *pendingProduce) wait(ctx context.Context) (complete bool, err error) {
 	case <-p.done:
 		return true, nil
 	case <-p.timer.C:
-		p.settle()
+		p.unblockLater()
 		return false, nil
 	case <-ctx.Done():
 		return false, context.Cause(ctx)
@@ -215,10 +231,15 @@ func (p *pendingProduce) addLeaderHints() {
 func (p *pendingProduce) recycle() {
 	p.resp.Reset()
 	clear(p.acks)
-	p.order, p.work, p.frame, p.throttleTime, p.deadline = nil, nil, nil, 0, time.Time{}
+	p.order = nil
+	p.work = nil
+	p.frame = nil
 	p.lease = nil
-	p.settled.Store(false)
+	p.throttleTime = 0
+	p.deadline = time.Time{}
+	p.unblocked.Store(false)
 	p.failed.Store(false)
+
 	if p.capacity <= maxPooled {
 		p.s.pendingProduces.Put(p)
 	}

@@ -17,12 +17,12 @@ import (
 const ProducerBytes = 160
 
 // newProducers shares the engine's producer state among users. The engine keeps that state while its producer may retry,
-// and refuses every new producer at a quarter above its limits. This refuses the users that have added the most before
-// that, so that others can still start. It is safe for concurrent use.
+// and refuses every new producer once it is a quarter above its limits. Before that happens, newProducers refuses the
+// users that have added the most, so that others can still start. It is safe for concurrent use.
 type newProducers struct {
 	mu                sync.Mutex
 	current, previous fair.Ledger // producers that each holder has added to partitions
-	began             time.Time   // of current, which lasts engine.MinProducerExpiration
+	began             time.Time   // the start of the current period, which lasts engine.MinProducerExpiration
 	warned            loglimit.Interval
 }
 
@@ -35,10 +35,13 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 	if !isNew {
 		return nil
 	}
+
 	x, now := &r.s.newProducers, time.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.rotate(now)
+
+	// The producer must fit both the broker's memory for producer state and the partition's limit.
 	var err error
 	if !r.s.State.FitsMeasured(memory.Producers, r.holder, x.held(r.holder)*ProducerBytes, ProducerBytes) {
 		err = r.s.State.Refuse(memory.Producers, engine.ErrTooManyProducers, r.holder)
@@ -50,6 +53,7 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 		r.s.Refusals.Add("new idempotent producers", why)
 		err = fmt.Errorf("%w: %s", engine.ErrTooManyProducers, why)
 	}
+
 	if x.warned.Due(now, time.Minute) {
 		largest, added := x.largest()
 		r.s.Logger.Warn("refusing new producers", "partition", log.Name(), "refused", r.holder,
@@ -61,7 +65,9 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 // rotate begins a new period if one is due. The caller holds mu.
 func (x *newProducers) rotate(now time.Time) {
 	if age := now.Sub(x.began); age >= engine.MinProducerExpiration {
-		x.previous, x.current, x.began = x.current, fair.Ledger{}, now
+		x.previous = x.current
+		x.current = fair.Ledger{}
+		x.began = now
 		if age >= 2*engine.MinProducerExpiration {
 			x.previous = fair.Ledger{}
 		}

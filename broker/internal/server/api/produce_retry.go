@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// retry is a batch that the engine took for a duplicate. The engine compares only sequences, which does not tell two
-// producers apart that got one ID from two clusters, or from a cluster and its restored copy.
+// retry is a batch that the engine took for a duplicate. The engine compares only sequences. That does not tell two
+// producers apart that got the same ID from two clusters, or from a cluster and its restored copy.
 type retry struct {
 	batch.Batch
 	rules *admit.Rules
@@ -29,6 +29,7 @@ func (a *ack) checkRetry() error {
 	if r == nil {
 		return nil
 	}
+
 	base := batch.Offset(a.part.BaseOffset)
 	original := r.original(a.to.Log(), base)
 	confirmed := !meta.Ambiguous(r.ProducerID())
@@ -38,6 +39,7 @@ func (a *ack) checkRetry() error {
 	if confirmed {
 		return nil
 	}
+
 	return fmt.Errorf("%w: producer %d has already sent sequence %d, but offset %d does not have these records; "+
 		"a producer that got its ID from another cluster, or before a restore, must restart",
 		engine.ErrOutOfOrderSequence, r.ProducerID(), r.BaseSequence(), base)
@@ -84,6 +86,7 @@ func (r *retry) digest(b batch.Batch) []byte {
 		h.Write(size)
 		h.Write(field)
 	}
+
 	if err := r.rules.EachRecord(b, func(record batch.Record) bool {
 		add(record.Key)
 		add(record.Value)
@@ -91,7 +94,8 @@ func (r *retry) digest(b batch.Batch) []byte {
 			add(header.Key)
 			add(header.Value)
 		}
-		add(nil) // ends the headers, whose keys are never null
+		// A header's key is never null, so a null marks the end of the headers.
+		add(nil)
 		return true
 	}); err != nil {
 		return nil

@@ -17,41 +17,43 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// feed is the shell around the replication.Session of one follower connection, and its replication.Host.
-type feed struct {
+// followerConn is the leader's state for one follower's connection. It is the shell around a replication.Session, and
+// that session's replication.Host.
+type followerConn struct {
 	s      *Server
 	reader *partition.Reader
 	alarm  *alarm.Alarm // wakes reader; set by the connection's writer
 	open   atomic.Int32 // fetches awaiting a response
 
-	mu      sync.Mutex // the connection's reader records positions, and its writer sends
+	// mu guards session, in which the connection's reader records positions, and from which its writer fills responses.
+	mu      sync.Mutex
 	session *replication.Session[*partition.Partition]
 }
 
-func (f *feed) Lookup(topic wire.UUID, index int32) (*partition.Partition, error) {
+func (f *followerConn) Lookup(topic wire.UUID, index int32) (*partition.Partition, error) {
 	return f.s.metadata.partition(topic, index)
 }
 
-func (f *feed) RecordFetch(p *partition.Partition, at partition.Position, eligible partition.EligibleFunc) (*partition.Diverged, error) {
+func (f *followerConn) RecordFetch(p *partition.Partition, at partition.Position, eligible partition.EligibleFunc) (*partition.Diverged, error) {
 	return partition.Leader{Partition: p}.RecordFetch(at, eligible)
 }
 
-func (f *feed) Await(p *partition.Partition, from batch.Offset) {
+func (f *followerConn) Await(p *partition.Partition, from batch.Offset) {
 	partition.Leader{Partition: p}.Await(f.reader, from)
 }
 
-func (f *feed) CancelAwait(p *partition.Partition) { p.CancelAwait(f.reader) }
+func (f *followerConn) CancelAwait(p *partition.Partition) { p.CancelAwait(f.reader) }
 
-func (f *feed) TakeReady(n int) []*partition.Partition { return f.reader.TakeReady(n) }
+func (f *followerConn) TakeReady(n int) []*partition.Partition { return f.reader.TakeReady(n) }
 
-func (f *feed) Code(err error) wire.ErrorCode {
+func (f *followerConn) Code(err error) wire.ErrorCode {
 	if errors.Is(err, errTopicID) {
 		return wire.CodeUnknownTopicID
 	}
 	return f.s.codeOf(err)
 }
 
-func (f *feed) close() {
+func (f *followerConn) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.session.Close()
@@ -61,7 +63,7 @@ func (f *feed) close() {
 // replicaFetch is a follower's fetch that waits for records.
 type replicaFetch struct {
 	s        *Server
-	feed     *feed
+	follower *followerConn
 	corr     int32
 	version  int16
 	deadline time.Time
@@ -74,19 +76,23 @@ type replicaFetch struct {
 
 var _ replication.Prefetcher[*partition.Partition] = (*replicaFetch)(nil)
 
-// replicate serves a follower's fetch.
+// replicate serves a follower's fetch. It records the follower's positions at once, in the connection's reader. The
+// writer reads the records later, in Finish.
 func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
-	f := r.session.feed
+	f := r.session.follower
 	if f == nil || req.SessionEpoch == 0 {
-		f = &feed{s: r.s, reader: partition.NewReader()}
+		f = &followerConn{s: r.s, reader: partition.NewReader()}
 		f.alarm = alarm.New(f.reader.Wake)
 		f.session = replication.NewSession[*partition.Partition](r.s.NodeID, f)
-		r.session.feed = f
+		r.session.follower = f
 		context.AfterFunc(r.ctx, f.close)
 	}
-	if f.open.Add(1) > replication.MaxWaitingFetches { // complete the oldest fetch now
+
+	// If too many fetches are waiting, the oldest one must respond now.
+	if f.open.Add(1) > replication.MaxWaitingFetches {
 		f.reader.Wake()
 	}
+
 	eligible := r.s.Store.Image().EligibleForISR
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -94,7 +100,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 		f.reader.Wake()
 	}
 	return &replicaFetch{
-		s: r.s, feed: f, corr: r.corr, version: r.version, maxBytes: min(int(req.MaxBytes), r.s.Limits.FetchBytes),
+		s: r.s, follower: f, corr: r.corr, version: r.version, maxBytes: min(int(req.MaxBytes), r.s.Limits.FetchBytes),
 		deadline: r.began.Add(time.Duration(req.MaxWaitMs) * time.Millisecond),
 	}, nil
 }
@@ -106,10 +112,11 @@ func (x *replicaFetch) throttle(time.Duration) {}
 
 // Finish implements listen.Pending.
 func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
-	defer x.feed.open.Add(-1)
+	defer x.follower.open.Add(-1)
 	if err := x.poll(ctx); err != nil {
 		return err
 	}
+
 	var buf []byte
 	buf, x.cuts = wire.AppendFetchFrame(o.Bytes(), nil, x.corr, &x.resp, x.version)
 	o.SetBytes(buf)
@@ -123,16 +130,20 @@ func (x *replicaFetch) Finish(ctx context.Context, o *listen.Out) error {
 
 // poll fills the response, and waits while it is empty. Error: the context's.
 func (x *replicaFetch) poll(ctx context.Context) error {
-	until := x.deadline // the end of the current wait
+	// until is the end of the current wait. It precedes the deadline if the follower's consumers need high watermarks.
+	until := x.deadline
 	for {
 		x.fill()
 		if len(x.resp.Topics) > 0 {
 			return nil
 		}
-		if x.feed.open.Load() > replication.MaxWaitingFetches || draining(x.s) {
+
+		if x.follower.open.Load() > replication.MaxWaitingFetches || draining(x.s) {
 			x.addHighWatermarks()
 			return nil
 		}
+
+		// When a wait has ended without records, new high watermarks are worth a response of their own.
 		now := time.Now()
 		if !now.Before(until) {
 			x.addHighWatermarks()
@@ -141,12 +152,13 @@ func (x *replicaFetch) poll(ctx context.Context) error {
 			}
 			until = x.deadline
 		}
+
 		if end := x.waitEnd(now); end.Before(until) {
 			until = end
 		}
-		x.feed.alarm.Set(now, until)
+		x.follower.alarm.Set(now, until)
 		select {
-		case <-x.feed.reader.C:
+		case <-x.follower.reader.C:
 		case <-x.s.Draining:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -159,9 +171,9 @@ const highWatermarkDelay = 10 * time.Millisecond
 
 // waitEnd returns until when to wait for records before checking for high watermark updates.
 func (x *replicaFetch) waitEnd(now time.Time) time.Time {
-	x.feed.mu.Lock()
-	defer x.feed.mu.Unlock()
-	if x.feed.session.ConsumersWait() {
+	x.follower.mu.Lock()
+	defer x.follower.mu.Unlock()
+	if x.follower.session.ConsumersWait() {
 		return now.Add(min(x.deadline.Sub(now), highWatermarkDelay))
 	}
 	return x.deadline
@@ -177,21 +189,22 @@ func draining(s *Server) bool {
 }
 
 func (x *replicaFetch) fill() {
-	x.feed.mu.Lock()
-	defer x.feed.mu.Unlock()
-	x.feed.session.Fill(&x.resp, x, x.maxBytes)
+	x.follower.mu.Lock()
+	defer x.follower.mu.Unlock()
+	x.follower.session.Fill(&x.resp, x, x.maxBytes)
 }
 
 func (x *replicaFetch) addHighWatermarks() {
-	x.feed.mu.Lock()
-	defer x.feed.mu.Unlock()
-	x.feed.session.AddHighWatermarks(&x.resp)
+	x.follower.mu.Lock()
+	defer x.follower.mu.Unlock()
+	x.follower.session.AddHighWatermarks(&x.resp)
 }
 
 // Read implements replication.Records.
 func (x *replicaFetch) Read(p *partition.Partition, epoch batch.Epoch, from batch.Offset, maxBytes int) (int, batch.Offset, error) {
 	span, err := partition.Leader{Partition: p}.ReadForFollower(epoch, from, maxBytes)
-	if x.cold = span.Cold(); err == nil && span.Size() > 0 {
+	x.cold = span.Cold()
+	if err == nil && span.Size() > 0 {
 		x.spans = append(x.spans, span)
 	}
 	return span.Size(), span.Next(), err

@@ -14,7 +14,7 @@ import (
 
 // fetchAsFollower fetches a partition from offset 0 with a size limit, on a new follower connection.
 func (f *fixture) fetchAsFollower(ctx context.Context, t *testing.T, topic *topics.Topic, p *partition.Partition,
-	limit int32) (*feed, wire.FetchResponse) {
+	limit int32) (*followerConn, wire.FetchResponse) {
 	t.Helper()
 	c := f.Session(listen.Peer{}).(*session)
 	c.setIdentity(&Identity{Broker: true})
@@ -44,7 +44,7 @@ func (f *fixture) fetchAsFollower(ctx context.Context, t *testing.T, topic *topi
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c.feed, resp
+	return c.follower, resp
 }
 
 // replica.fetch.response.max.bytes may be 0. Without a first batch nothing would be replicated, and acks=all would wait
@@ -71,13 +71,13 @@ func TestFollowerAlwaysGetsOneBatch(t *testing.T) {
 func TestClosedFollowersAreUnregistered(t *testing.T) {
 	f := newFixture(t)
 	topic, p := f.replicated(t, topics.Spec{Name: "idle", Partitions: 1})
-	connect := func() (*feed, context.CancelFunc) {
+	connect := func() (*followerConn, context.CancelFunc) {
 		t.Helper()
 		ctx, disconnect := context.WithCancel(t.Context())
-		feed, _ := f.fetchAsFollower(ctx, t, topic, p, 1<<20)
-		return feed, disconnect
+		follower, _ := f.fetchAsFollower(ctx, t, topic, p, 1<<20)
+		return follower, disconnect
 	}
-	var all []*feed
+	var all []*followerConn
 	for range 3 {
 		one, disconnect := connect()
 		disconnect()

@@ -19,16 +19,17 @@ import (
 //	handling    for what it multiplies, such as settings by topics (reserve), or a slot to list the broker's state (beginListing)
 //	encoding    for the response as measured (footprint)
 
-// Estimates of heap, in bytes. TestReservationsCoverResponses compares them with what responses take.
+// These are estimates of heap, in bytes. TestReservationsCoverResponses compares them with what responses take.
 const (
 	elementBytes   = 512                         // a topic, partition or group: decoded, looked up, and encoded in the response
-	explainedBytes = elementBytes + 2*maxMessage // one whose result has an error message
-	bodyCopies     = 3                           // of a request's strings: decoded, echoed or quoted, encoded
+	explainedBytes = elementBytes + 2*maxMessage // an element whose result has an error message
+	bodyCopies     = 3                           // copies of a request's strings: decoded, echoed or quoted, and encoded
 	quoteFactor    = 8                           // a name in the error of each of its partitions: escaped, and wrapped once
 	settingBytes   = 256                         // a described setting with its synonyms
 	partitionBytes = 256                         // a described topic or partition
 
-	// prepaidBytes are free for Produce and Fetch. They keep their frames, which are charged more than they take.
+	// Produce and Fetch need no lease for their first prepaidBytes. They retain their frames, and package listen charges a
+	// small frame at least that much more than it takes.
 	prepaidBytes = 4 << 10
 )
 
@@ -40,7 +41,8 @@ type reservation struct {
 	prepaid int
 	bytes   int
 
-	sharedArrays int // bytes of wire.Footprint.Arrays that the response does not take, because it repeats an array
+	// sharedArrays is the bytes of wire.Footprint.Arrays that the response does not take, because it repeats an array.
+	sharedArrays int
 }
 
 // reservation starts a request's reservation. Brokers never wait: replication and the quorum must not depend on
@@ -115,7 +117,9 @@ func (m *reservation) footprint(resp wire.Message, version int16) (total, encode
 	const header = 16
 	f := wire.Measure(resp, version)
 	arrays, encoded := f.Arrays-m.sharedArrays, f.Encoded+header
-	text := encoded // The strings take at most as much as their encoding, and repeated arrays share theirs.
+
+	// The strings take at most as much as their encoding, and repeated arrays share theirs.
+	text := encoded
 	if m.sharedArrays > 0 {
 		text = encoded/8 + int(float64(encoded)*float64(arrays)/float64(f.Arrays))
 	}
@@ -127,19 +131,22 @@ var errOverloaded = errors.New("too many requests wait for response memory")
 // reserve adds n bytes to the request's reservation.
 func (r *request) reserve(n int) error { return r.resize(r.memory.bytes + n) }
 
-// resize sets it to n bytes. Time spent waiting does not count against the client's request quota.
+// resize sets the request's reservation to n bytes. Waiting does not count against the client's request quota.
 func (r *request) resize(n int) error {
 	if r.memory.tryResize(n) {
 		return nil
 	}
+
 	if size := int64(len(r.body)); r.key != wire.KeyProduce && n <= r.largest() {
 		// A waiting request keeps its frame. Too many would leave producers no memory for theirs.
 		defer r.s.waitingBytes.Add(-size)
-		if all := r.s.waitingBytes.Add(size); all > r.s.Memory.Largest() {
+		all := r.s.waitingBytes.Add(size)
+		if all > r.s.Memory.Largest() {
 			r.s.Memory.Refused()
 			return fmt.Errorf("%w: %d bytes of requests are already waiting", errOverloaded, all-size)
 		}
 	}
+
 	if n > r.largest() {
 		r.noteTooLarge()
 	}
@@ -184,6 +191,8 @@ func (r *request) decode(m wire.Message) error {
 		}
 		return counts.Elements, err
 	})
+
+	// The error message of every element may quote the request's longest string.
 	if quoted := quoteFactor * counts.LongestString; err == nil && quoted > each {
 		err = r.reserve(counts.Elements * (quoted - each))
 	}
@@ -201,12 +210,15 @@ func (r *request) decodeWithin(fixed, each int, decode func(limit int) (elements
 		_, err := decode(maxElements)
 		return err
 	}
+
+	// Only Produce and Fetch have prepaid memory. They name about as many elements as the connection's previous one did.
 	limit := min(max((r.largest()-fixed)/each, 0), maxElements)
 	hot := r.memory.prepaid > 0
 	bound := fewElements
-	if hot { // a producer or consumer names about as much as last time
+	if hot {
 		bound = max(bound, r.session.lastElements+r.session.lastElements/8)
 	}
+
 	for ; ; bound *= 4 {
 		bound = min(bound, limit, len(r.body))
 		if bound > fewElements || fixed > bodyCopies*smallBody {
@@ -215,6 +227,8 @@ func (r *request) decodeWithin(fixed, each int, decode func(limit int) (elements
 				return err
 			}
 		}
+
+		// If the request exceeds the bound, the loop tries a larger one, unless the bound has reached one of its limits.
 		elements, err := decode(bound)
 		switch {
 		case err == nil:
@@ -241,19 +255,20 @@ var explained = func() map[wire.Key]bool {
 			return inArray(t.Elem(), true)
 		}
 		for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
-			if f := t.Field(i); nested && f.Name == "ErrorMessage" || inArray(f.Type, nested) {
+			if f := t.Field(i); (nested && f.Name == "ErrorMessage") || inArray(f.Type, nested) {
 				return true
 			}
 		}
 		return false
 	}
+
 	keys := map[wire.Key]bool{}
 	for _, c := range wire.Codecs() {
 		keys[c.Key] = inArray(reflect.TypeOf(wire.NewResponse(c.Key)).Elem(), false)
 	}
 	// Tools describe all groups in one request, and these handlers measure each result (admitListed).
 	keys[wire.KeyDescribeGroups], keys[wire.KeyConsumerGroupDescribe], keys[wire.KeyShareGroupDescribe] = false, false, false
-	// They look up all coordinators first. That response's long messages are the same string for every key.
+	// Those tools look up all coordinators first. That response's long messages are the same string for every key.
 	keys[wire.KeyFindCoordinator] = false
 	return keys
 }()
@@ -327,6 +342,7 @@ func (r *request) beginListing() error {
 	case m.lease != nil && m.lease.Shared():
 		return m.lease.Exclusive(r.ctx)
 	}
+
 	timer := time.NewTimer(memory.MaxWait)
 	defer timer.Stop()
 	select {
@@ -351,9 +367,9 @@ func (r *request) endListing() {
 // brokerDelay is how long a response may wait for the disk, replicas or the controller before that counts as a stall.
 const brokerDelay = 15 * time.Second
 
-// settleMemory is called when the handler has returned. It reserves what a finished response takes, and starts the
+// reserveResponse is called when the handler has returned. It reserves what a finished response takes, and starts the
 // clock for eviction.
-func (r *request) settleMemory(p listen.Pending) (err error) {
+func (r *request) reserveResponse(p listen.Pending) (err error) {
 	grace := time.Duration(0)
 	switch p := p.(type) {
 	case *readyResponse:
@@ -363,7 +379,8 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 		p.memory = r.memory
 	case *delayedResponse:
 		if r.key == wire.KeyJoinGroup || r.key == wire.KeySyncGroup {
-			r.memory.tryResize(0) // a rebalance may take minutes, and the group owns what was decoded
+			// A rebalance may take minutes, and the group now owns what was decoded.
+			r.memory.tryResize(0)
 		}
 		r.memory.leased(1)
 		p.memory, grace = r.memory, brokerDelay
@@ -371,7 +388,8 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 		r.memory.leased(1)
 		p.memory, grace = r.memory, brokerDelay
 	case *pendingProduce:
-		return nil // pendingProduce.settle starts the clock.
+		// pendingProduce.unblockLater starts the clock.
+		return nil
 	}
 	r.memory.stallsAfter(grace + memory.StallTime)
 	return err

@@ -76,7 +76,7 @@ type Limits struct {
 type Txns struct {
 	Local *coordinators.Directory[*txn.Coordinator] // this broker's coordinators
 	Any   *remote.Coordinators                      // verifies appends with any broker's coordinator
-	// writes markers to the partitions that this broker leads
+	// Markers writes markers to the partitions that this broker leads.
 	Markers   txn.Sink
 	OffsetsOf func(ctx context.Context, group string) (txn.TopicPartition, error) // a group's partition of __consumer_offsets
 }
@@ -96,22 +96,23 @@ type Server struct {
 	Options
 	// WebURL is the address of the web listener, once it has taken a free port instead of a configured one.
 	WebURL atomic.Pointer[string]
-	// the advertised versions; a field, since handlers cannot refer to table without an initialization cycle
-	ranges         []wire.Range
-	metadata       metadataView
-	admin          clusterAdmin
-	sessions       *fetchSessions
-	lastIdentity   atomic.Pointer[Identity] // see initialIdentity
-	started        time.Time                // the origin for monotonic times
-	failures       *authFailures
-	newProducers   newProducers
-	userConns      *userConns
-	forwards       *memory.Budget             // of requests in flight to the controller
-	listings       map[wire.Key]chan struct{} // slots for listing the broker's state
-	waitingBytes   atomic.Int64               // of requests that wait for response memory
-	evictionLogged loglimit.Interval
-	gaveWayLogged  loglimit.Interval
-	// Not a package variable, because its objects hold a channel and a timer, which must not leave a test's synctest bubble.
+	// ranges is the advertised versions. Handlers cannot refer to table, because that would be an initialization cycle.
+	ranges           []wire.Range
+	metadata         metadataView
+	admin            clusterAdmin
+	sessions         *fetchSessions
+	lastIdentity     atomic.Pointer[Identity] // see initialIdentity
+	started          time.Time                // the origin for monotonic times
+	failures         *authFailures
+	newProducers     newProducers
+	userConns        *userConns
+	forwards         *memory.Budget             // bytes of requests in flight to the controller
+	listings         map[wire.Key]chan struct{} // slots for listing the broker's state
+	waitingBytes     atomic.Int64               // bytes of requests that wait for response memory
+	evictionLogged   loglimit.Interval
+	preemptionLogged loglimit.Interval
+	// pendingProduces is not a package variable, because its objects hold a channel and a timer, which must not leave a
+	// test's synctest bubble.
 	pendingProduces sync.Pool
 }
 
@@ -127,11 +128,13 @@ func New(o Options) *Server {
 	if o.Quotas == nil {
 		o.Quotas = quota.New(quota.Windows{})
 	}
+
 	sessions := newFetchSessions(o.Limits.FetchSessions)
 	sessions.logger = o.Logger
 	if o.Memory != nil {
 		sessions.maxParts = min(sessions.maxParts, int(o.Memory.Largest()/elementBytes))
 	}
+
 	s := &Server{
 		Options: o, ranges: Served(),
 		metadata: metadataView{node: o.NodeID, store: o.Store, topics: o.Topics},
@@ -141,6 +144,7 @@ func New(o Options) *Server {
 		forwards:  memory.NewBudget(o.Limits.ForwardBytes),
 	}
 	s.pendingProduces.New = func() any { return &pendingProduce{done: make(chan struct{}, 1)} }
+
 	if c := o.Cluster; c != nil {
 		m := member{c.Controller, c.Detector, c, &s.metadata}
 		s.admin, s.metadata.clusterState = m, m
@@ -174,8 +178,11 @@ func (s *Server) Session(peer listen.Peer) listen.Session {
 	if l := s.Security.SASL[peer.Listener]; l != nil {
 		c.sasl = &saslState{SASLConfig: l, disconnect: peer.Close, started: time.Now()}
 	}
+
+	// Brokers on a plaintext listener are super users without having authenticated, so there is nothing to audit for
+	// them.
 	c.setIdentity(s.initialIdentity(peer))
-	if c.caller.id.Super && c.caller.id.Mechanism != "" { // brokers on a plaintext listener have not authenticated
+	if c.caller.id.Super && c.caller.id.Mechanism != "" {
 		s.Security.Audit.Authenticated(c.caller.actor())
 	}
 	return c

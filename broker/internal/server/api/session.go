@@ -21,19 +21,19 @@ type session struct {
 	sasl        *saslState         // nil: the listener has no SASL
 	header      wire.RequestHeader // reused, so that the client ID is not allocated per request
 	order       requestOrder
-	muted       atomic.Int64 // end of throttling, in nanoseconds since Server.started
-	waiter      fetchWaiter  // owned by the writer
-	work        *listen.Work // not yet charged to the request quota; nil without a connection
-	charged     bool         // a request has been charged to the quota
-	feed        *feed        // set if the client is a follower
-	enforceACLs bool         // the forwarding broker enforces ACLs, even if this one does not
-	proxyTo     *int32       // the broker that handles this connection's requests, or nil (proxy.go)
+	muted       atomic.Int64  // end of throttling, in nanoseconds since Server.started
+	waiter      fetchWaiter   // owned by the writer
+	work        *listen.Work  // not yet charged to the request quota; nil without a connection
+	charged     bool          // a request has been charged to the quota
+	follower    *followerConn // set if the client is a follower
+	enforceACLs bool          // the forwarding broker enforces ACLs, even if this one does not
+	proxyTo     *int32        // the broker that handles this connection's requests, or nil (proxy.go)
 
 	batches inflight.Tracker
 	tracked *tracked // nil: the console does not list this connection
 
 	account      *memory.Account // nil: requests reserve nothing
-	lease        *memory.Lease   // of the request being started
+	lease        *memory.Lease   // the lease of the request being started
 	lastElements int             // elements of its last Produce or Fetch request
 }
 
@@ -52,7 +52,7 @@ type request struct {
 	corr         int32
 	body         []byte
 	frame        *listen.Frame
-	began        time.Time     // when its last byte was read
+	began        time.Time     // when Serve was called
 	throttleTime time.Duration // from the mutation quota
 
 	memory         reservation
@@ -68,28 +68,34 @@ type request struct {
 // would drown out what it logs about its startup.
 var errStarting = fmt.Errorf("this broker is starting and has not loaded its topics: %w", net.ErrClosed)
 
-// Serve starts one request (A3, A4) and records its metrics.
+// Serve implements listen.Session. It starts one request (A3, A4) and records its metrics.
 func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, error) {
 	begin, panicked := time.Now(), true
 	defer func() {
-		if panicked { // the connection recovers it
+		// Package listen recovers the panic, but the request must not stay counted as in flight.
+		if panicked {
 			c.s.Requests.End(c.header.Key, time.Since(begin))
 		}
-		if c.lease != nil { // no response took ownership
+		// The lease is still here if no response has taken it over.
+		if c.lease != nil {
 			c.lease.Release()
 			c.lease = nil
 		}
 	}()
+
 	p, err := c.serve(ctx, f, begin)
 	panicked = false
 	if errors.Is(err, errStarting) || errors.Is(err, errRedirected) {
 		return nil, err
 	}
-	if err != nil && ctx.Err() != nil { // the client disconnected before the request started
+	// If the client has disconnected, the request counts as unanswered, and not as malformed.
+	if err != nil && ctx.Err() != nil {
 		c.s.Requests.Unanswered.Add(1)
 		c.s.Requests.End(c.header.Key, time.Since(begin))
 		return nil, err
 	}
+
+	// The response takes over the request's memory lease, and releases it when it has been sent.
 	p, err = c.s.measure(c.header.Key, begin, p, err)
 	if m, ok := p.(*measured); ok {
 		m.lease, c.lease = c.lease, nil
@@ -101,19 +107,27 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 	return p, err
 }
 
+// serve decodes a request's header, checks that the request may run, and passes it to the handler in its row of the
+// table.
 func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (listen.Pending, error) {
+	// After SaslHandshake version 0, the client sends its SASL tokens without a request header.
 	if c.sasl != nil && c.sasl.exchange != nil && c.sasl.raw {
 		defer c.work.Since(listen.Now())
 		return c.serveRawSASL(ctx, f)
 	}
+
+	// Find the row. Its error replaces that of wire, because it names the advertised versions, and not all that wire
+	// supports.
 	body, err := c.header.Decode(f.Body)
 	var row row
 	if !errors.Is(err, wire.ErrMalformed) {
 		var refused error
-		if row, refused = find(c.header.Key, c.header.Version); refused != nil {
-			err = refused // it names the advertised versions, not all that wire supports
+		row, refused = find(c.header.Key, c.header.Version)
+		if refused != nil {
+			err = refused
 		}
 	}
+
 	c.caller.refreshACLs()
 	c.caller.client, c.caller.key = c.header.ClientID, c.header.Key
 	r := &request{
@@ -123,6 +137,9 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	if r.key == wire.KeyAPIVersions {
 		f.Declare(listen.Handshake)
 	}
+
+	// A client cannot know the broker's versions before ApiVersions, so that request gets them in version 0 (KIP-511).
+	// Any other unknown key or version closes the connection, as in Kafka.
 	if errors.Is(err, wire.ErrUnsupportedVersion) && r.key == wire.KeyAPIVersions {
 		r.version = 0
 		c.s.Requests.Begin(r.key, r.version)
@@ -130,15 +147,18 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	}
 	if err != nil {
 		err = c.explain(err)
-		c.header.Key = -1 // it was not counted as started
-		return nil, err   // Kafka also disconnects on an unknown key or version
+		// The request was not counted as started, so Serve must not count its end under its key.
+		c.header.Key = -1
+		return nil, err
 	}
+
 	if c.s.Topics == nil && r.key != wire.KeyPeer {
 		return nil, errStarting
 	}
 	if c.s.redirects(r.key, c.header.ClientID) {
 		return nil, errRedirected
 	}
+
 	c.s.Requests.Begin(r.key, r.version)
 	c.track(ctx)
 	if reason := c.saslRejection(r.key); reason != "" {
@@ -146,26 +166,37 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 		c.sasl.closing = true
 		return nil, nil
 	}
-	if waited, err := c.order.await(ctx, row.ordering); err != nil {
+
+	// Wait for the earlier requests whose effects this one must see (A4). The quota charges work, and not this wait.
+	waited, err := c.order.await(ctx, row.ordering)
+	if err != nil {
 		return nil, err
-	} else if waited {
-		begin = time.Now() // the quota charges work, not waiting
 	}
+	if waited {
+		begin = time.Now()
+	}
+
 	r.memory = c.reservation(r.key, row.ordering)
 	defer func() {
 		r.endListing()
 		c.lease = r.memory.lease
 	}()
+
+	// Handle the request on the connection's proxy target, on the controller, or here. Produce and Fetch never go to the
+	// controller: handleLocally calls produce or fetch.
 	var p listen.Pending
-	if c.selectProxyTarget(r); c.proxyTo != nil {
+	c.selectProxyTarget(r)
+	if c.proxyTo != nil {
 		p, err = proxy(r, *c.proxyTo)
 	} else if mustForward(r, row.forwarding.route) && !refusesDeletion(r) {
 		p, err = forward(r, nil)
 	} else {
 		p, err = handleLocally(r, row)
 	}
+
+	// Reserve the response's memory (A7). If the request is too large for that, some APIs can still refuse each item.
 	if err == nil {
-		err = r.settleMemory(p)
+		err = r.reserveResponse(p)
 	}
 	if errors.Is(err, memory.ErrTooLarge) && c.proxyTo == nil {
 		p, err = r.refuseEach(err)
@@ -173,6 +204,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	if err != nil {
 		return nil, fmt.Errorf("%v %d: %w", r.key, r.version, err)
 	}
+
 	if row.ordering.delaysSerial() {
 		c.order.add(p)
 	}

@@ -26,8 +26,10 @@ import (
 type throttling uint8
 
 const (
-	throttleField throttling = iota + 1 // from the response's ThrottleTimeMs
-	muteOnly                            // it does not: the response has no such field
+	// throttleField means that the response reports the throttle time in ThrottleTimeMs.
+	throttleField throttling = iota + 1
+	// muteOnly means that the response has no such field, so the connection is muted without notice.
+	muteOnly
 )
 
 // throttleOf returns a response's ThrottleTimeMs field, or nil if it has none.
@@ -65,21 +67,26 @@ func (r *request) applyThrottle(p listen.Pending, begin time.Time) listen.Pendin
 	if r.id.Broker {
 		return p
 	}
+
 	c, now := r.session, time.Now()
 	took := now.Sub(begin)
+	// A SASL connection has no user to charge until it has authenticated. Its work accumulates until then.
 	if c.sasl != nil && !c.charged {
-		if c.work.Add(took); c.sasl.user == "" {
-			return p // the user pays for its handshakes once it is known
+		c.work.Add(took)
+		if c.sasl.user == "" {
+			return p
 		}
 		took = 0
 		c.track(r.ctx)
 	}
+
 	first := !c.charged
 	owed := c.chargeTime(now, 1, took)
 	d := max(r.throttleTime, owed)
 	if d <= 0 {
 		return p
 	}
+
 	c.mute(d)
 	if t, ok := p.(throttled); ok {
 		t.throttle(d)
@@ -93,7 +100,8 @@ func (r *request) applyThrottle(p listen.Pending, begin time.Time) listen.Pendin
 // chargeTime charges took and the connection's work to its current user, and returns the throttle time.
 func (c *session) chargeTime(now time.Time, requests int64, took time.Duration) time.Duration {
 	took += c.work.Take()
-	if c.charged = true; c.tracked != nil {
+	c.charged = true
+	if c.tracked != nil {
 		c.tracked.Requests.Add(requests)
 		c.tracked.Work.Add(int64(took))
 	}
@@ -117,7 +125,8 @@ type heldResponse struct {
 func (*heldResponse) Ready() bool { return false }
 
 func (h *heldResponse) Finish(ctx context.Context, o *listen.Out) error {
-	_ = sleep.For(ctx, time.Until(h.until)) // Finish must run in any case
+	// The wrapped Finish must run even if ctx ends, because it releases resources.
+	_ = sleep.For(ctx, time.Until(h.until))
 	return h.Pending.Finish(ctx, o)
 }
 
@@ -152,8 +161,9 @@ func (c *session) mute(d time.Duration) {
 // Muted implements listen.Muter.
 func (c *session) Muted() time.Duration {
 	until := c.muted.Load()
+	// Most connections are never muted, and need not read the clock.
 	if until == 0 {
-		return 0 // the common case avoids reading the clock
+		return 0
 	}
 	return time.Duration(until) - time.Since(c.s.started)
 }
