@@ -6,15 +6,18 @@ package commit
 
 // waiters are the calls of Admit that wait for space. Committer.mu guards it.
 type waiters struct {
+	// tickets numbers the waiters in the order of their arrival.
 	tickets uint64
-	oldest  *waiter // may be nil; each waiter claims it again whenever it wakes
-	freed   int64   // by flushes since the last reservation, while there was a waiter
+	// oldest is the waiter with the lowest ticket. It may be nil, because a waiter claims it only before each wait.
+	oldest *waiter
+	// freed counts the bytes that flushes have freed since the last reservation, while oldest was set.
+	freed int64
 }
 
 type waiter struct {
 	ticket   uint64
 	bytes    int64
-	reserved bool // Committer.queued includes bytes
+	reserved bool // Committer.queued already includes bytes
 }
 
 // fits reports whether the queue has space for a batch of n bytes. The caller holds mu.
@@ -34,11 +37,11 @@ func largeBytes(n int) int64 {
 }
 
 // awaitSpace returns when the caller may add n bytes to the queue, or the Committer has stopped. The caller holds mu.
-// Error: that of canceled.
+// It returns an error only if canceled does.
 func (c *Committer) awaitSpace(n int, canceled func() error) (err error) {
 	c.waiting.tickets++
 	w := &waiter{ticket: c.waiting.tickets, bytes: int64(n)}
-	for !w.reserved && !c.fits(n) && c.state() == nil {
+	for !w.reserved && !c.fits(n) && c.stopErr() == nil {
 		if err = canceled(); err != nil {
 			break
 		}
@@ -47,23 +50,30 @@ func (c *Committer) awaitSpace(n int, canceled func() error) (err error) {
 		}
 		c.space.Wait()
 	}
+
 	if c.waiting.oldest == w {
 		c.waiting.oldest = nil
 	}
+
+	// The caller adds the bytes to the queue before it unlocks, so a reservation must not count as well.
 	if w.reserved {
-		c.queued -= w.bytes // the caller adds them again before it unlocks
+		c.queued -= w.bytes
 	}
 	return err
 }
 
-// reserveForOldest is called when a flush has freed space. The caller holds mu, and wakes the waiters.
+// reserveForOldest reserves space for the oldest waiter once flushes have freed twice its size. The caller holds mu,
+// and wakes the waiters afterwards.
 func (c *Committer) reserveForOldest(freed int64) {
 	x := &c.waiting
 	if x.oldest == nil {
 		return
 	}
-	if x.freed += freed; x.freed >= 2*x.oldest.bytes {
+	x.freed += freed
+	if x.freed >= 2*x.oldest.bytes {
 		c.queued += x.oldest.bytes
-		x.oldest.reserved, x.oldest, x.freed = true, nil, 0
+		x.oldest.reserved = true
+		x.oldest = nil
+		x.freed = 0
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// AmendmentSuffix, after a checkpoint's name, is the name of its amendment: newer states of some of its logs, which can be
-// written without the others. The result is as valid as a checkpoint that was slow to capture those logs.
+// AmendmentSuffix is appended to a checkpoint's name to name its amendment. An amendment holds newer states of some
+// of the checkpoint's logs, so that the engine can update those without rewriting the others. The result is as valid
+// as a checkpoint that captured those logs later than the rest.
 //
 // The amendment has the format of a checkpoint, with the same lsn, nextLog and file. It counts only if the checkpoint has one
 // byte of any value after its last log, outside the CRC. That mark is written once the amendment is durable. So a new
@@ -26,6 +27,7 @@ func WriteAmendment(d disk.FS, checkpoint string, size int64, amendment *Checkpo
 	if err != nil {
 		return err
 	}
+
 	now, err := f.Size()
 	if err == nil && now == size {
 		if err = f.WriteVec([][]byte{{'+'}}, size); err == nil {

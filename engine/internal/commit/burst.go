@@ -32,26 +32,29 @@ type BurstLimits struct {
 	AnyDisk bool          // The disk need not be a local SSD.
 }
 
-// fill describes how full the commit log is.
-type fill struct {
-	uncovered int64 // bytes above the last checkpoint
-	room      int64 // bytes that the log can still take
-	absorbed  bool  // The uncovered bytes stem from a burst.
+// usage describes how full the commit log is.
+type usage struct {
+	// uncovered is the number of bytes above the last checkpoint.
+	uncovered int64
+	// remaining is the number of bytes that the log can still take.
+	remaining int64
+	// absorbed means that the uncovered bytes stem from a burst.
+	absorbed bool
 }
 
-// burst is the state of the rule. It is pure.
+// burst is the state of the rule above. Its methods do no I/O and read no clock.
 type burst struct {
 	limits BurstLimits
 	local  bool // The disk is a local SSD.
 
 	at       time.Time // when the last group ended
-	left     bool      // That group left a queue.
+	left     bool      // That group left entries in the queue.
 	queueing float64   // the part of the time during which commits queue; a moving average
 
 	// These sums cover the groups that had a queue, and decay over speedTime. Their quotient is the disk's speed.
 	flushed, flushing float64
 
-	// These measure the burst. Unlike fill, they include placed batches, and a checkpoint does not lower them. A lasting
+	// These measure the burst. Unlike usage, they include placed batches, and a checkpoint does not lower them. A lasting
 	// overload is therefore absorbed only once, and cannot hold back checkpoints and seals for good.
 	bytes, seconds float64
 }
@@ -72,7 +75,7 @@ func (b *burst) observe(g diskmodel.Group) {
 	calm, busy := since.Sub(b.at), g.Ended.Sub(since)
 	b.at, b.left = g.Ended, g.Queued > 0
 
-	// The burst is forgotten only while the background does not yield at all, and grows otherwise.
+	// The sums of the burst decay only while background writes do not yield at all. Otherwise they grow.
 	b.queueing *= diskmodel.Decay(calm, queueingTime)
 	if b.queueing < queueingFrom {
 		keep := diskmodel.Decay(calm, burstPause)
@@ -91,17 +94,18 @@ func ramp(x, from, to float64) float64 { return min(max((x-from)/(to-from), 0), 
 // speed returns the bytes per second that the disk takes while commits queue.
 func (b *burst) speed() float64 { return b.flushed / max(b.flushing, time.Microsecond.Seconds()) }
 
-// demand returns how much the commits may claim the whole disk, from 0 to 1, after the committer has been idle for some time.
+// demand returns the part of the disk, from 0 to 1, that commits may claim from background writes. idle is how long
+// the committer has had no group.
 func (b *burst) demand(idle time.Duration) float64 {
-	if b.limits.Time <= 0 || !b.local && !b.limits.AnyDisk {
+	if b.limits.Time <= 0 || (!b.local && !b.limits.AnyDisk) {
 		return 0
 	}
 	return ramp(b.queueing*diskmodel.Decay(idle, queueingTime), queueingFrom, queueingTo)
 }
 
 // spent returns how far the burst has exhausted its limits, from 0 to 1.
-func (b *burst) spent(l fill) float64 {
-	capacity := min(l.uncovered+l.room, b.limits.Bytes)
+func (b *burst) spent(l usage) float64 {
+	capacity := min(l.uncovered+l.remaining, b.limits.Bytes)
 	if capacity <= 0 || b.limits.Time <= 0 {
 		return 1
 	}
@@ -109,23 +113,23 @@ func (b *burst) spent(l fill) float64 {
 	return max(ramp(size, absorbedFrom, absorbedTo), ramp(duration, absorbedFrom/absorbedTo, 1))
 }
 
-// share returns the share of the background writes.
-func (b *burst) share(l fill, idle time.Duration) pace.Share {
-	if l.room <= 0 {
+// share returns the pace of the background writes, as drawn above.
+func (b *burst) share(l usage, idle time.Duration) pace.Share {
+	if l.remaining <= 0 {
 		return pace.Urgent
 	}
 	granted := 1 - b.demand(idle)*(1-b.spent(l))
-	s := pace.Share{Factor: granted * max(float64(l.uncovered)/float64(l.room), 1)}
+	s := pace.Share{Factor: granted * max(float64(l.uncovered)/float64(l.remaining), 1)}
 	if l.absorbed {
 		s.Floor = b.speed() / catchUpDivisor
 	}
 	return s
 }
 
-func (c *Committer) fill() fill {
+func (c *Committer) usage() usage {
 	at := c.Durable()
-	room, absorbed := c.files.burstRoom(at)
-	return fill{max(int64(at)-int64(c.covered.Load()), 0), room, absorbed}
+	remaining, absorbed := c.files.burstRemaining(at)
+	return usage{max(int64(at)-int64(c.covered.Load()), 0), remaining, absorbed}
 }
 
 // observeBurst passes a flushed group to the rule, and reports whether the log is absorbing a burst.
@@ -144,7 +148,7 @@ func (c *Committer) observeBurst(g diskmodel.Group) (absorbing bool) {
 		return false
 	}
 	c.files.beginBurst()
-	return b.spent(c.fill()) < 1
+	return b.spent(c.usage()) < 1
 }
 
 // Share returns the share of the disk for write-back and checkpoints. Any goroutine may call it.
@@ -157,12 +161,12 @@ func (c *Committer) Share() pace.Share {
 	if c.Busy() == 0 {
 		idle = time.Since(b.at)
 	}
-	return b.share(c.fill(), idle)
+	return b.share(c.usage(), idle)
 }
 
 // Overtaken reports whether a checkpoint of the state at an LSN should start again, because it has waited for a burst. Its
 // syncs would have to write the whole burst, and yet it would free only the files below that LSN.
 func (c *Committer) Overtaken(at LSN) bool {
-	l, since := c.fill(), int64(c.Durable()-at)
-	return l.absorbed && since > max(l.uncovered/2, 2*c.o.FileBytes) && l.uncovered < 2*l.room
+	l, since := c.usage(), int64(c.Durable()-at)
+	return l.absorbed && since > max(l.uncovered/2, 2*c.o.FileBytes) && l.uncovered < 2*l.remaining
 }

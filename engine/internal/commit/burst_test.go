@@ -27,19 +27,19 @@ func TestTheShareRisesSmoothlyAsTheLogFills(t *testing.T) {
 	b.commit(1<<20, 0, 200*time.Millisecond)
 	var last float64
 	for uncovered := int64(0); uncovered < 3*gib; uncovered += 16 << 20 {
-		share := b.share(fill{uncovered: uncovered, room: 4*gib - uncovered}, 0).Factor
+		share := b.share(usage{uncovered: uncovered, remaining: 4*gib - uncovered}, 0).Factor
 		if share < last || share > last+0.1 || uncovered <= 1800<<20 && share > 0 || uncovered > 2300<<20 && share < 1 {
 			t.Fatalf("with %d MiB uncovered, the share goes from %.2f to %.2f", uncovered>>20, last, share)
 		}
 		last = share
 	}
-	if got := b.share(fill{uncovered: gib}, 0); !got.IsUrgent() {
+	if got := b.share(usage{uncovered: gib}, 0); !got.IsUrgent() {
 		t.Errorf("a full log gives a share of %+v", got)
 	}
 }
 
 func TestWithoutAQueueTheShareIsTheUsualOne(t *testing.T) {
-	empty := fill{room: 4 * gib}
+	empty := usage{remaining: 4 * gib}
 	for name, load := range map[string]func(*burst) (idle time.Duration){
 		"small groups":       func(b *burst) time.Duration { b.commit(256<<10, 0, time.Second); return 0 },
 		"rare large groups":  func(b *burst) time.Duration { b.commit(1<<20, 4*time.Millisecond, time.Second); return 0 },
@@ -55,7 +55,7 @@ func TestWithoutAQueueTheShareIsTheUsualOne(t *testing.T) {
 
 // Placed batches do not fill the log. Checkpoints delete expired segments, so such a load must not hold them back for good.
 func TestEveryLastingQueueExhaustsItsBurst(t *testing.T) {
-	empty := fill{room: 4 * gib}
+	empty := usage{remaining: 4 * gib}
 	for _, pause := range []time.Duration{0, 500 * time.Microsecond, time.Millisecond} {
 		b := newBurst()
 		b.commit(burstQueue, pause, time.Second)
@@ -78,7 +78,7 @@ func TestWriteBackFollowsABurstAtAFifthOfTheDisksSpeed(t *testing.T) {
 	b := newBurst()
 	b.commit(1e6, 0, time.Second)
 	b.commit(1000, time.Millisecond, time.Second)
-	if got := b.share(fill{uncovered: gib, room: 3 * gib, absorbed: true}, 0); got.Factor != 1 || got.Floor < 199e6 || got.Floor > 201e6 {
+	if got := b.share(usage{uncovered: gib, remaining: 3 * gib, absorbed: true}, 0); got.Factor != 1 || got.Floor < 199e6 || got.Floor > 201e6 {
 		t.Errorf("after a burst of 1,000 MB/s, the share is %+v", got)
 	}
 }

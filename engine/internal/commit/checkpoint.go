@@ -83,13 +83,13 @@ func InitialSyncTag(epoch batch.Epoch) uint32 { return uint32(epoch)%(1<<24-1) +
 // Accepts reports whether a batch with this base offset may come next. A gap is valid only if compaction removed the
 // offsets, here or on the leader.
 func (s *LogState) Accepts(base batch.Offset) bool {
-	return base == s.End || base > s.End && s.Compacted
+	return base == s.End || (base > s.End && s.Compacted)
 }
 
 // Chain is the checksum of all batch headers of a rolled segment. Until the segment is sealed, only the checkpoint
 // stores it.
 type Chain struct {
-	Base   batch.Offset // of the segment
+	Base   batch.Offset // the segment's base offset
 	Prefix uint32       // batch.PrefixSum
 }
 
@@ -113,6 +113,7 @@ func (c *Checkpoint) Append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, c.NextLog)
 	dst = binary.LittleEndian.AppendUint32(dst, asBit(c.Clean))
 	dst = binary.LittleEndian.AppendUint32(dst, c.File)
+
 	for _, l := range c.Logs {
 		dst = binary.LittleEndian.AppendUint64(dst, l.ID)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.Start))
@@ -134,6 +135,7 @@ func (c *Checkpoint) Append(dst []byte) []byte {
 			dst = binary.LittleEndian.AppendUint32(dst, r.Prefix)
 		}
 	}
+
 	binary.LittleEndian.PutUint32(dst[at+8:], checkpointCRC(dst[at:]))
 	return dst
 }
@@ -158,7 +160,8 @@ func ParseCheckpoint(b []byte) (*Checkpoint, error) {
 	}
 	crc := binary.LittleEndian.Uint32(b[8:])
 	switch magic := string(b[:8]); {
-	// that format's checksum excludes the magic, so this is not a bit flip
+	// The older format's checksum excludes the magic. A match proves that the file has that format, and not a
+	// flipped bit.
 	case magic == olderCheckpoint && crc32.Checksum(b[12:], castagnoli) == crc:
 		return nil, fmt.Errorf("checkpoint has the older format %s; this release reads %s", olderCheckpoint, checkpointMagic)
 	case magic != checkpointMagic:
@@ -166,6 +169,7 @@ func ParseCheckpoint(b []byte) (*Checkpoint, error) {
 	case checkpointCRC(b) != crc:
 		return nil, fmt.Errorf("%w: checkpoint checksum mismatch", ErrCorrupt)
 	}
+
 	n := int(binary.LittleEndian.Uint32(b[12:]))
 	c := &Checkpoint{
 		LSN:     LSN(binary.LittleEndian.Uint64(b[16:])),
@@ -173,6 +177,7 @@ func ParseCheckpoint(b []byte) (*Checkpoint, error) {
 		Clean:   binary.LittleEndian.Uint32(b[32:])&1 != 0,
 		File:    binary.LittleEndian.Uint32(b[36:]),
 	}
+
 	b = b[checkpointHeader:]
 	if n > len(b)/logStateSize {
 		return nil, fmt.Errorf("%w: checkpoint claims %d logs in %d bytes", ErrCorrupt, n, len(b))
@@ -183,7 +188,8 @@ func ParseCheckpoint(b []byte) (*Checkpoint, error) {
 		if !ok {
 			return nil, fmt.Errorf("%w: checkpoint has a truncated log entry", ErrCorrupt)
 		}
-		c.Logs, b = append(c.Logs, l), rest
+		c.Logs = append(c.Logs, l)
+		b = rest
 	}
 	if len(b) != 0 {
 		return nil, fmt.Errorf("%w: %d bytes after the checkpoint's last log", ErrCorrupt, len(b))
@@ -195,6 +201,7 @@ func parseLogState(b []byte) (l LogState, rest []byte, ok bool) {
 	if len(b) < logStateSize {
 		return l, nil, false
 	}
+
 	l = LogState{
 		ID:          binary.LittleEndian.Uint64(b),
 		Start:       batch.Offset(binary.LittleEndian.Uint64(b[8:])),
@@ -213,8 +220,10 @@ func parseLogState(b []byte) (l LogState, rest []byte, ok bool) {
 		Prefix:      binary.LittleEndian.Uint32(b[64:]),
 		InitialSync: binary.LittleEndian.Uint32(b[52:]) >> 8,
 	}
+
 	n, rolled := int64(binary.LittleEndian.Uint32(b[36:])), int64(binary.LittleEndian.Uint32(b[68:]))
-	if b = b[logStateSize:]; n > maxName || n+rolled*chainSize > int64(len(b)) {
+	b = b[logStateSize:]
+	if n > maxName || n+rolled*chainSize > int64(len(b)) {
 		return l, nil, false
 	}
 	l.Name = string(b[:n])

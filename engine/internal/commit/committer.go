@@ -63,7 +63,8 @@ type Options struct {
 	Direct        bool
 	DirectRefused func(error)
 
-	// Claim, which may be nil, grants the disk space of an optional file. release is called once it is allocated.
+	// Claim, which may be nil, grants the disk space for an optional file. The Committer calls release once it has
+	// allocated the file.
 	Claim func(size int64) (release func(), ok bool)
 
 	// WriteOnceBytes is the size from which Target places a portion under any load, if Placing is set. DiskChanged, which
@@ -84,49 +85,59 @@ type Committer struct {
 	o Options
 
 	mu      lock.Mutex
-	work    sync.Cond // queue is not empty, or closing or failed
-	space   sync.Cond // queued fell below QueueBytes, or closing or failed
+	work    sync.Cond // wakes the commit goroutine
+	space   sync.Cond // wakes the callers of Admit
 	queue   []Entry
-	queued  int64 // bytes admitted and not yet flushed
-	large   int64 // of queued: in large batches
 	waiting waiters
 	plugs   plugs
-	closing bool
-	markDue bool
-	delay   delay // of the next group
 	burst   burst
-	err     error // the first error (C4)
+	closing bool
+	// queued is the number of bytes that are admitted and not yet flushed. large is the part of them that belongs to
+	// batches of at least LargeBatch bytes.
+	queued, large int64
+	// markDue is set by the timer of markLater.
+	markDue bool
+	// delay says how long the next group waits for more entries.
+	delay delay
+	// err is the first error, which is final (C4).
+	err error
 
-	waitTimer *time.Timer // reused, because on a fast disk up to a thousand groups per second wait
+	// waitTimer ends waitFor. It is reused, because on a fast disk up to a thousand groups per second wait.
+	waitTimer *time.Timer
 
 	newest   atomic.Uint32 // see File
 	durable  atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed
 	covered  atomic.Uint64 // LSN of the last checkpoint passed to Recycle
-	asked    atomic.Bool   // for a checkpoint, since the last one
 	placed   atomic.Int64  // bytes placed since the last Recycle
 	smallest atomic.Int64  // see FileBytes
 	count    counters
+	// asked is set from when askForCheckpoint requests a checkpoint until the next Recycle.
+	asked atomic.Bool
 
-	// Owned by the commit goroutine.
-	cur       *file
-	curSince  time.Time // when cur was taken
-	enlarged  time.Time // when a larger file was last requested for the sake of larger groups
-	at        LSN       // of the next frame
-	frame     LSN       // of the last frame
-	spare     []Entry
-	head      []byte
-	vec       [][]byte
-	sinceFull int64 // bytes of frames and placed batches since the last call to Full
-	out       *writer
-	unmarked  bool // no mark follows the last frame
-	groups    grouper
-	model     *diskmodel.Model // nil if unlogged
+	// The commit goroutine owns the fields from here to model.
+	cur      *file
+	curSince time.Time // when cur was taken
+	enlarged time.Time // when fitGroups last requested a larger file
+	// at is the LSN of the next frame, and frame is that of the last one.
+	at, frame LSN
+	// spare, head and vec are reused for each group. They hold its entries, its frame's header and table, and the
+	// buffers of the frame's write.
+	spare []Entry
+	head  []byte
+	vec   [][]byte
+	// sinceFull counts the bytes of frames, and half of the placed bytes, since askForCheckpoint last called Full.
+	sinceFull int64
+	// unmarked is set while no mark follows the last frame.
+	unmarked bool
+	out      *writer
+	groups   grouper
+	model    *diskmodel.Model // nil if unlogged
 
 	limits atomic.Pointer[diskmodel.Limits] // see SetLimits
 
-	files    *supply
-	wg       sync.WaitGroup
-	supplied sync.WaitGroup
+	files    *supply        // nil if unlogged
+	wg       sync.WaitGroup // the commit goroutine
+	supplied sync.WaitGroup // the two goroutines that prepare files
 }
 
 // counters count flushed groups (if unlogged: written groups). They are updated before Target.Flushed.
@@ -136,7 +147,7 @@ type counters struct {
 	since                  atomic.Int64 // start of the group in flight, in nanoseconds after processStart; 0 if idle
 	busy                   atomic.Int64 // nanoseconds
 
-	// What the adaptive rules have decided.
+	// These fields publish what the adaptive rules have decided.
 	groupLimit  atomic.Int64
 	delayed     atomic.Uint64
 	linkedSyncs atomic.Bool
@@ -146,12 +157,12 @@ type counters struct {
 // Counts holds a Committer's totals since it started, and its current backlog.
 type Counts struct {
 	Groups, Entries uint64
-	Bytes           uint64          // of batches
+	Bytes           uint64          // batch bytes, without the frames' overhead
 	Flush           timing.Snapshot // time to write and sync a group (if unlogged: to write it)
 	Busy            time.Duration   // time to flush and publish all groups
 	Queued          int64           // bytes admitted but not yet reported as flushed
 	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
-	Room            int64           // bytes that it can still take before it must wait for a checkpoint
+	Room            int64           // bytes that the commit log can still take before it must wait for a checkpoint
 
 	GroupLimit  int64  // the current size of a full group
 	FileBytes   int64  // see Committer.FileBytes
@@ -166,7 +177,7 @@ func (c *Committer) Queued() int64 {
 	return c.queued
 }
 
-// Counts may be called by any goroutine.
+// Counts returns the current totals. Any goroutine may call it.
 func (c *Committer) Counts() Counts {
 	n := Counts{
 		Groups: c.count.groups.Load(), Entries: c.count.entries.Load(), Bytes: c.count.bytes.Load(),
@@ -174,14 +185,14 @@ func (c *Committer) Counts() Counts {
 		Delayed: c.count.delayed.Load(), LinkedSyncs: c.count.linkedSyncs.Load(), Busy: time.Duration(c.count.busy.Load()),
 	}
 	if c.logged() {
-		l := c.fill()
-		n.Uncovered, n.Room = l.uncovered, l.room
+		l := c.usage()
+		n.Uncovered, n.Room = l.uncovered, l.remaining
 	}
 	return n
 }
 
 // Room returns how many more bytes the commit log takes without growing for a burst. Any goroutine may call it.
-func (c *Committer) Room() int64 { return c.files.room(c.Durable()) }
+func (c *Committer) Room() int64 { return c.files.remaining(c.Durable()) }
 
 // Busy returns how long the current group has been in flight, including the writes that precede the next one, or 0 if
 // idle. It never blocks.
@@ -201,10 +212,12 @@ var processStart = time.Now()
 func Start(o Options, at LSN) (*Committer, error) {
 	c := &Committer{o: o, at: at, curSince: time.Now(), groups: newGrouper(int64(o.GroupBytes)), burst: burst{limits: o.Burst}}
 	c.work.L, c.space.L = &c.mu, &c.mu
-	if c.model = diskmodel.New(-1); o.Placing {
+	c.model = diskmodel.New(-1)
+	if o.Placing {
 		c.model = diskmodel.New(o.WriteOnceBytes)
 	}
 	c.durable.Store(uint64(at))
+
 	s, err := openSupply(o, at)
 	if err != nil {
 		return nil, err
@@ -213,10 +226,12 @@ func Start(o Options, at LSN) (*Committer, error) {
 	if c.cur, err = s.first(); err != nil {
 		return nil, err
 	}
-	c.at, c.out = c.cur.start, newWriter(o)
+	c.at = c.cur.start
+	c.out = newWriter(o)
 	c.fitGroups()
 	c.covered.Store(uint64(c.at))
 	c.newest.Store(uint32(c.cur.sequence + 1))
+
 	c.wg.Go(c.run)
 	c.supplied.Go(func() { s.run(c.fail) })
 	c.supplied.Go(func() { s.runFill(c.fail) })
@@ -250,9 +265,10 @@ func MaxBatch(fileBytes int64) int64 {
 // Release if Enqueue does not follow. Before it waits, and after each WakeWaiters, Admit calls canceled, which must
 // take no lock. Errors: ErrClosed, the first disk error, the error from canceled, ErrNoRoom.
 func (c *Committer) Admit(n int, canceled func() error) error {
-	if err := c.checkRoom(n); err != nil {
+	if err := c.checkDiskSpace(n); err != nil {
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.fits(n) {
@@ -260,9 +276,10 @@ func (c *Committer) Admit(n int, canceled func() error) error {
 			return err
 		}
 	}
-	if err := c.state(); err != nil {
+	if err := c.stopErr(); err != nil {
 		return err
 	}
+
 	c.queued += int64(n)
 	c.large += largeBytes(n)
 	return nil
@@ -279,12 +296,14 @@ func (c *Committer) Release(n int) {
 
 // WakeWaiters makes the callers that wait in Admit check again for cancellation.
 func (c *Committer) WakeWaiters() {
-	c.mu.Lock() // so that no waiter is between its check and its Wait
+	// Taking the lock ensures that no waiter is between its check and its Wait, where it would miss the broadcast.
+	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.space.Broadcast()
 }
 
-func (c *Committer) state() error {
+// stopErr returns the reason why the Committer accepts no more entries, or nil. The caller holds mu.
+func (c *Committer) stopErr() error {
 	if c.err != nil {
 		return c.err
 	}
@@ -298,16 +317,20 @@ func (c *Committer) state() error {
 // still Release the space. Errors: as for Admit.
 func (c *Committer) Enqueue(e Entry) error {
 	c.mu.Lock()
-	if err := c.state(); err != nil {
+	if err := c.stopErr(); err != nil {
 		c.mu.Unlock()
 		return err
 	}
+
+	// The commit goroutine sleeps on an empty queue, or during a delay. It needs a signal only for the entry that
+	// ends that wait.
 	c.queue = append(c.queue, e)
 	wake := len(c.queue) == 1
 	if !c.delay.until.IsZero() {
 		wake = c.delay.over(len(c.queue), c.queued)
 	}
 	c.mu.Unlock()
+
 	if wake {
 		c.work.Signal()
 	}
@@ -321,12 +344,15 @@ func (c *Committer) Close() error {
 	c.mu.Unlock()
 	c.work.Broadcast()
 	c.space.Broadcast()
-	c.wg.Wait() // before the supply stops: the queued entries may need another file
+
+	// The commit goroutine must finish before the supply stops, because the queued entries may need another file.
+	c.wg.Wait()
 	if !c.logged() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.err
 	}
+
 	c.out.close()
 	c.files.stop()
 	c.supplied.Wait()
@@ -342,7 +368,10 @@ func (c *Committer) Recycle(p *Checkpoint) {
 	c.asked.Store(false)
 	c.files.recycle(p.LSN, p.File)
 	c.FitDisk()
-	if c.fill().uncovered > 2*c.o.FileBytes { // A burst may have ended meanwhile, and then no frame would ask.
+
+	// A burst may have ended during the checkpoint. No further frame would then ask for the checkpoint that covers
+	// it.
+	if c.usage().uncovered > 2*c.o.FileBytes {
 		c.o.Target.Full()
 	}
 }
@@ -355,6 +384,7 @@ func (c *Committer) run() {
 			c.abandon(nil)
 			return
 		}
+
 		begin := time.Now()
 		c.count.since.Store(int64(begin.Sub(processStart)))
 		err := c.step(group, begin)
@@ -365,6 +395,7 @@ func (c *Committer) run() {
 			c.abandon(group)
 			return
 		}
+
 		// Producers that were just acknowledged send their next batches at once. Yielding twice collects them into the
 		// next group, which gives 16 producers of single records a tenth more throughput for a tenth less CPU time each. With
 		// a large group waiting, it would only leave the disk idle.
@@ -375,12 +406,13 @@ func (c *Committer) run() {
 	}
 }
 
-// step commits and publishes a group. For an empty one it writes a mark.
+// step commits and publishes a group. If the group is empty, step writes a mark instead.
 func (c *Committer) step(group []Entry, begin time.Time) error {
 	if len(group) == 0 {
 		c.unmarked = false
 		return c.writeMark(false)
 	}
+
 	portions, err := c.commit(group)
 	if err != nil {
 		return err
@@ -389,7 +421,7 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	return c.publish(group)
 }
 
-// observe passes the one measurement of a group's flush to every rule that follows it.
+// observe passes the duration of a group's flush to each rule that adapts to it.
 func (c *Committer) observe(group []Entry, portions int, began, ended time.Time) {
 	c.count.flush.Observe(ended.Sub(began))
 	c.groups.observe(ended.Sub(began))
@@ -401,7 +433,8 @@ func (c *Committer) observe(group []Entry, portions int, began, ended time.Time)
 	c.count.linkedSyncs.Store(c.SyncEachWrite())
 }
 
-// markLater schedules a mark for after markDelay, once the queue is empty.
+// markLater schedules a mark, unless one is pending. The commit goroutine writes it after markDelay, as soon as the
+// queue is empty.
 func (c *Committer) markLater() {
 	if c.unmarked {
 		return
@@ -415,6 +448,7 @@ func (c *Committer) markLater() {
 	})
 }
 
+// writeMark writes a mark at the position of the next frame, and does not sync it.
 func (c *Committer) writeMark(rotate bool) error {
 	c.head = appendMark(c.head[:0], c.cur.generation, c.at, c.Durable(), rotate)
 	c.vec = append(c.vec[:0], c.head)
@@ -432,10 +466,14 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	if len(c.queue) > 0 {
 		c.awaitPlugs()
 	}
+
+	// There is no group to take. After an error the goroutine exits at once. Otherwise it writes the pending mark,
+	// if there is one, which it also does before it exits on Close.
 	if c.err != nil || len(c.queue) == 0 {
 		c.markDue = false
 		return nil, c.err == nil && c.unmarked
 	}
+
 	if c.logged() {
 		c.groups.follow(c.model, time.Now)
 	}
@@ -446,7 +484,9 @@ func (c *Committer) next() (group []Entry, ok bool) {
 // commit makes one group durable, or only writes it if the Committer is unlogged (C1, C3). It returns the number of placed
 // portions.
 func (c *Committer) commit(group []Entry) (portions int, err error) {
-	defer c.out.q.Wait() // after an error, the kernel may still be using the batches
+	// The kernel may still be using the batches after an error, and the caller is about to give them back.
+	defer c.out.q.Wait()
+
 	placed, err := c.o.Target.Write(group, c.out.q)
 	if err != nil || !c.logged() {
 		return 0, err
@@ -461,7 +501,9 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 	var size int64
 	for confirmed := false; !confirmed; syncs = nil {
 		size = frameSize(group)
-		full := c.at+LSN(size) > c.cur.end()-disk.PageSize // the last page is reserved for the rotation mark
+
+		// The last page of a file is reserved for the rotation mark.
+		full := c.at+LSN(size) > c.cur.end()-disk.PageSize
 		if full || c.skipsUnwritten(size) {
 			// The next file must hold the group even if nothing is placed (C8). A second rotation could wait forever,
 			// because no checkpoint frees the current file before a later one has a frame.
@@ -469,6 +511,7 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 				return err
 			}
 		}
+
 		if err := c.flush(group, syncs); err != nil {
 			return err
 		}
@@ -476,11 +519,17 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 			return err
 		}
 	}
-	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
+
+	// The group is durable. The next frame begins on a new page, so that its write cannot tear this one.
+	c.frame = c.at
+	c.at = LSN(disk.PageUp(int64(c.at) + size))
+
+	// Tell the zero-fill that it competes with commits for the disk.
 	c.files.contended.Store(true)
 	if c.groups.taken >= HeavyGroup {
 		c.files.noteHeavyGroup()
 	}
+
 	c.fitGroups()
 	c.askForCheckpoint(group, size)
 	c.markLater()
@@ -493,12 +542,15 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 	_, placed := groupBytes(group)
 	c.sinceFull += disk.PageUp(frameBytes) + placed/2
+
 	logged := int64(c.at) - int64(c.covered.Load())
 	limit := c.o.FileBytes
 	if now := c.smallest.Load(); logged > now {
-		// The files may not have grown to their full size. Once larger ones follow, a small one need not be recycled early.
+		// The files may not have grown to their full size yet, so the limit follows their present size. Once larger
+		// files follow, the log has enough space, and a small one need not be recycled early.
 		limit = min(max(now, c.Room()/4), limit)
 	}
+
 	due := logged+c.placed.Add(placed)/2 > limit && c.sinceFull > limit/4
 	// Asking again during a long checkpoint would start a needless second one.
 	if due && !c.asked.Load() {
@@ -517,8 +569,10 @@ func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 			c.vec = append(c.vec, group[i].payload())
 		}
 	}
+
 	err := c.out.flush(c.cur, c.vec, c.cur.position(c.at), placed)
-	if clear(c.vec); err != nil {
+	clear(c.vec)
+	if err != nil {
 		return err
 	}
 	return c.cur.exists()
@@ -526,17 +580,23 @@ func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 
 // rotate switches to the next file, which must hold a frame of frameBytes, and waits for one if none is free.
 func (c *Committer) rotate(frameBytes int64) error {
+	// A load that fills most of a file within growthWindow needs larger files.
 	if time.Since(c.curSince) < growthWindow && c.cur.position(c.at) > c.cur.size/2 {
 		c.files.requestGrowth()
 	}
+
+	// If no file is prepared, all may be in use, and then only a checkpoint can free one.
 	if !c.files.hasNext() {
-		c.o.Target.Full() // freeing a file may require a checkpoint
+		c.o.Target.Full()
 	}
 	next, err := c.files.next(fileFor(frameBytes), c.cur.position(c.at))
 	if err != nil {
 		return err
 	}
-	if next.unsynced { // so that no frame's durability depends on extents that the zeros have changed
+
+	// Sync the zeros of the next file first, so that no frame's durability depends on extents that they have changed
+	// (C9). Then make the rotation mark durable, so that recovery notices if the next file is missing.
+	if next.unsynced {
 		err = next.Sync()
 	}
 	if err == nil {
@@ -551,21 +611,29 @@ func (c *Committer) rotate(frameBytes int64) error {
 	if err != nil {
 		return errors.Join(err, next.Close())
 	}
-	c.sinceFull += int64(next.start - c.at) // the rest of the file is freed only by a checkpoint too
-	c.cur, c.at, c.curSince = next, next.start, time.Now()
+
+	// The unused rest of the old file counts as written, because it too is freed only by a checkpoint.
+	c.sinceFull += int64(next.start - c.at)
+	c.cur = next
+	c.at = next.start
+	c.curSince = time.Now()
 	c.newest.Store(uint32(next.sequence + 1))
 	return nil
 }
 
+// publish hands a durable group to Target, which acknowledges it, and then frees the group's space in the queue.
 func (c *Committer) publish(group []Entry) error {
 	size, _ := groupBytes(group)
 	c.count.groups.Add(1)
 	c.count.entries.Add(uint64(len(group)))
 	c.count.bytes.Add(uint64(size))
+
+	// Durable advances only after Target has the group, because a checkpoint at that LSN must include it.
 	if err := c.o.Target.Flushed(c.frame, group); err != nil {
 		return err
 	}
 	c.durable.Store(uint64(c.at))
+
 	var large int64
 	for i := range group {
 		large += largeBytes(len(group[i].Batch))

@@ -29,8 +29,9 @@ func ReplaceWithCopy(d disk.FS, checkpoint string, content []byte) error {
 	return d.SyncDir(path.Dir(checkpoint))
 }
 
-// Outdated reports whether the commit log in a directory has recycled the file that the checkpoint names. Every start does that,
-// so it reveals a copy that a release without copies has left unchanged.
+// Outdated reports whether the commit log in dir has recycled the file that the checkpoint names. Every start
+// recycles that file. So Outdated detects a stale copy, which results when an older release that writes no copies
+// has run.
 func (c *Checkpoint) Outdated(d disk.FS, dir string) (bool, error) {
 	l, err := list(d, dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -39,7 +40,7 @@ func (c *Checkpoint) Outdated(d disk.FS, dir string) (bool, error) {
 	return c.lacksFile(l.files), nil
 }
 
-// lacksFile reports whether the checkpoint names a file of the commit log that is not among some.
+// lacksFile reports whether the checkpoint names a commit-log file whose sequence is not in sequences.
 func (c *Checkpoint) lacksFile(sequences []uint64) bool {
 	return c.File != 0 && !slices.ContainsFunc(sequences, func(seq uint64) bool { return uint32(seq+1) == c.File })
 }

@@ -53,6 +53,7 @@ func (b *emptyFile) finish(fs disk.FS, inUse bool) (_ spareFile, err error) {
 	} else {
 		f.written, err = b.size, b.writeZeros(inUse)
 	}
+
 	if err == nil {
 		err = b.Sync()
 	}
@@ -85,10 +86,14 @@ func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, e
 		return nil, spare, err
 	}
 	name = spare
+
+	// The header is durable before the rename, so that a file with a sequence's name always has its header.
 	if err = f.WriteVec([][]byte{h.append(nil)}, 0); err == nil {
 		err = f.Sync()
 	}
-	if err != nil { // the caller may retry, and no later write to a page whose write-back has failed is durable (D4)
+	if err != nil {
+		// The caller may retry, but no later write to a page whose write-back has failed is durable (disk.D4). So the
+		// file is reusable only if its pages can be evicted.
 		if _, stale := disk.Evict(fs, spare, 0); stale != nil {
 			name = ""
 		}
@@ -103,6 +108,7 @@ func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, e
 		_ = f.Close() // keep the first error
 		return nil, name, err
 	}
+
 	named, _ := disk.Named(f)
 	return &file{File: f, header: h, name: name, named: named}, name, nil
 }
@@ -121,8 +127,10 @@ type file struct {
 	name   string
 	named  bool // disk.Named works for this file, so deletion can be detected
 
-	written  int64 // see spareFile; frames do not advance it
-	unsynced bool  // zeros were written after the header's sync
+	// written is as in spareFile. Frames do not advance it.
+	written int64
+	// unsynced means that zeros were written after the header's sync.
+	unsynced bool
 }
 
 func (f *file) asSpare() spareFile { return spareFile{f.name, f.size, f.written} }
@@ -172,8 +180,10 @@ func list(fs disk.FS, dir string) (l listing, err error) {
 	for _, e := range entries {
 		switch {
 		case strings.HasSuffix(e.Name, spareSuffix):
-			if n, err := strconv.Atoi(strings.TrimSuffix(e.Name, spareSuffix)); err == nil { // others are not the engine's
-				l.spares, l.highest = append(l.spares, path.Join(dir, e.Name)), max(l.highest, n)
+			// A file with this suffix but without a number is not the engine's, and is left alone.
+			if n, err := strconv.Atoi(strings.TrimSuffix(e.Name, spareSuffix)); err == nil {
+				l.spares = append(l.spares, path.Join(dir, e.Name))
+				l.highest = max(l.highest, n)
 			}
 		case strings.HasSuffix(e.Name, fileSuffix):
 			n, err := strconv.ParseUint(strings.TrimSuffix(e.Name, fileSuffix), 10, 64)

@@ -35,9 +35,12 @@ func (s *supply) runFill(fail func(error)) {
 		took := time.Since(began)
 
 		s.mu.Lock()
-		f.written, f.unsynced, s.filling = written, true, false
+		f.written = written
+		f.unsynced = true
+		s.filling = false
 		if isShortage(err) {
-			s.busyUntil, err = time.Now().Add(retryDelay), nil
+			s.busyUntil = time.Now().Add(retryDelay)
+			err = nil
 		} else if err != nil {
 			s.err = err
 		}
@@ -54,9 +57,10 @@ func (s *supply) runFill(fail func(error)) {
 
 // restAfter returns how long the fill rests after a chunk. contended says that a group was committed since the previous one.
 //
-// The pacer's rate is in bytes, so it does not slow down for a slow disk. A chunk's duration includes its wait behind
-// commits, so a rest in proportion to it yields to both. Without commits, the file should be ready before they return.
-// But the pacer then sets no limit, and other programs may share the disk.
+// The pacer's rate is in bytes, so it does not slow down for a slow disk. A chunk's duration includes its wait
+// behind commits, so a rest in proportion to that duration yields to both a slow disk and a heavy load. Without
+// commits the fill runs faster, so that the file is ready when they resume. It still rests, because the pacer then
+// sets no limit, and other programs may share the disk.
 func restAfter(took time.Duration, contended bool) time.Duration {
 	if contended {
 		return min(fillRest*took, fillPause)
@@ -72,7 +76,8 @@ func (s *supply) sleep(d time.Duration) {
 	}
 }
 
-// awaitUnwritten waits until the prepared file needs zeros and the load allows them; false when the supply is stopped.
+// awaitUnwritten waits until the prepared file needs zeros and the load allows them. It returns false if the supply
+// is stopped.
 func (s *supply) awaitUnwritten() bool {
 	for {
 		s.mu.Lock()
@@ -93,7 +98,7 @@ func (s *supply) fillable() bool {
 	return s.ready != nil && s.ready.written < s.ready.size && !s.awaited.Load()
 }
 
-// pace waits for the next chunk's turn; false when the engine or the supply is stopped.
+// pace waits until the pacer allows the next chunk. It returns false if the engine or the supply is stopped.
 func (s *supply) pace() bool {
 	return s.o.Pacer == nil || s.o.Pacer.Wait(pace.ZeroFill, fillChunk, s.stopped)
 }
@@ -157,8 +162,9 @@ func (s *supply) hasWritten(minBytes int64) bool {
 	return s.ready != nil && s.ready.written == s.ready.size && s.ready.size >= minBytes
 }
 
-// skipsUnwritten reports whether a frame goes to the next file although it fits the current one. A file's first frame
-// never does, so a group rotates at most once. Under heavy load none does, because the log needs all of its space.
+// skipsUnwritten reports whether a frame goes to the next file although it fits the current one. That is so if the
+// frame would reach unwritten space, and the next file is completely written. A file's first frame never skips, so
+// that a group rotates at most once. No frame skips under heavy load, because the log then needs all of its space.
 func (c *Committer) skipsUnwritten(frameBytes int64) bool {
 	return c.at > c.cur.start && c.cur.position(c.at)+frameBytes > c.cur.written &&
 		c.files.hasWritten(fileFor(c.groups.taken)) && !c.files.busy()

@@ -1,14 +1,15 @@
-// Package commit implements the commit log, the write-ahead log of one disk. With group commit, one contiguous write
-// and one flush make the batches of all partitions durable together. The package handles frames, files and groups. It
-// leaves the meaning of batches and the durability of segments to the engine, which it calls through Target.
-//
-// A batch is either stored in its frame or placed. The engine writes a placed batch directly to its segment, the frame
-// holds only the batch header, and the segment is synced together with the frame.
-//
-// Only recovery reads the commit log. Segments are written from memory once their batches are durable here.
-//
-// # Files
-//
+package commit
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+)
+
 // Files are named DIR/commit/%020d.commit by sequence number. Each is preallocated and zero-filled once (fill.go), and is
 // recycled by renaming it to a later sequence once a checkpoint covers it. Files may differ in size (growth.go).
 // The first page is the file header:
@@ -58,34 +59,6 @@
 //
 // All integers are little-endian (batches keep their own byte order). An LSN is a byte address that increases across
 // all files: a file of size s covers [start, start + s - PageSize).
-//
-// # Invariants
-//
-//	C1  At most one flush is in flight. When a frame is written, all earlier frames are durable, and its durable
-//	    field says so.
-//	C2  An invalid frame that precedes a valid one, or lies below the durable of a later frame or mark, is therefore
-//	    corruption. An invalid frame that ends the log is an unacknowledged torn write. The two are never confused.
-//	C3  An entry is reported as flushed only after its frame, and every batch that the frame places, is flushed.
-//	    An unlogged Committer reports it after Target.Write.
-//	C4  The first error is final: after it, no group begins, and nothing is retried or reported as flushed.
-//	C5  A file is recycled only after a checkpoint that covers all of it is durable.
-//	C6  A mark never becomes false: it is written where this generation has no frame yet (but see C8), after
-//	    everything below its durable is flushed, and LSNs only increase while a file is in use.
-//	C7  By C1, only the last frame can place batches that are not durable, and only if no mark follows it.
-//	C8  A frame is written concurrently with the batches that it places. If one of those writes is refused, the frame
-//	    counts as torn, and is overwritten by one that holds these batches, or by the mark that leads to it.
-//	C9  Zeros are written only to the prepared file, and are synced before the committer uses it.
-package commit
-
-import (
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"hash/crc32"
-
-	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/disk"
-)
 
 // LSN is a log sequence number: a byte address in the commit log.
 type LSN uint64
@@ -134,7 +107,7 @@ type Entry struct {
 	Kind     Kind
 	Log      uint64
 	Segment  batch.Offset // base offset of the batch's segment
-	Position int64        // of the batch in that segment
+	Position int64        // byte position of the batch in that segment
 	Batch    batch.Batch  // Append only; already stamped
 	Offset   batch.Offset // Trim only
 	Ref      any          // for the caller's use; not stored
@@ -204,14 +177,17 @@ func parseHeader(b []byte) (h header, err error) {
 	if len(b) < fileHeader || string(b[:8]) != fileMagic {
 		return h, fmt.Errorf("%w: no file header", ErrCorrupt)
 	}
+
 	v, crc := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:])
-	older := v == 1 && crc32.Checksum(b[16:fileHeader], castagnoli) == crc // the checksum of version 1 excludes the version
+	// The checksum of version 1 excludes the version field.
+	older := v == 1 && crc32.Checksum(b[16:fileHeader], castagnoli) == crc
 	switch good := headerCRC(b) == crc; {
 	case older, good && v != fileVersion && v != placingVersion:
 		return h, fmt.Errorf("commit log file has unsupported version %d; this release reads %d and %d", v, fileVersion, placingVersion)
 	case !good:
 		return h, fmt.Errorf("%w: file header checksum mismatch", ErrCorrupt)
 	}
+
 	h.placing = v == placingVersion
 	h.sequence = binary.LittleEndian.Uint64(b[16:])
 	h.generation = binary.LittleEndian.Uint64(b[24:])
@@ -275,6 +251,7 @@ func appendFrame(dst []byte, group []Entry, generation uint64, lsn, durable LSN)
 	dst = binary.LittleEndian.AppendUint64(dst, generation)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(lsn))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(durable))
+
 	var payload int64
 	for i := range group {
 		payload += int64(len(group[i].payload()))
@@ -282,6 +259,7 @@ func appendFrame(dst []byte, group []Entry, generation uint64, lsn, durable LSN)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(payload))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(group)))
 	dst = append(dst, 0, 0, 0, 0)
+
 	for i := range group {
 		dst = group[i].append(dst)
 	}
@@ -316,6 +294,7 @@ func parseFrame(b []byte, generation uint64, at LSN) (f frame, ok bool) {
 	if len(b) < frameHeader || string(b[:4]) != frameMagic || binary.LittleEndian.Uint64(b[8:]) != generation {
 		return f, false
 	}
+
 	f.lsn = LSN(binary.LittleEndian.Uint64(b[16:]))
 	f.durable = LSN(binary.LittleEndian.Uint64(b[24:]))
 	pay := binary.LittleEndian.Uint64(b[32:])
@@ -324,6 +303,7 @@ func parseFrame(b []byte, generation uint64, at LSN) (f frame, ok bool) {
 		return f, false
 	}
 	f.payload, f.entries = int64(pay), int(n)
+
 	if f.mark() {
 		rotate := binary.LittleEndian.Uint32(b[44:])
 		f.rotate = rotate == 1
@@ -343,21 +323,27 @@ func parseEntries(dst []Entry, b []byte, f frame) (entries []Entry, ok bool) {
 	if crc32.Checksum(b[8:table], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
 		return dst, false
 	}
+
 	rest, ok := b[table:f.size()], true
 	for i := range f.entries {
 		e, after, intact := parseEntry(b[frameHeader+i*entrySize:][:entrySize], rest)
-		if rest, ok = after, ok && intact; intact {
+		rest = after
+		ok = ok && intact
+		if intact {
 			dst = append(dst, e)
 		}
 	}
 	return dst, ok && len(rest) == 0
 }
 
+// parseEntry parses the table entry t, and takes its batch from the start of payload. rest is the payload of the
+// later entries. ok is false if the entry and its batch disagree, or the batch is corrupt.
 func parseEntry(t, payload []byte) (e Entry, rest []byte, ok bool) {
 	size := int64(binary.LittleEndian.Uint32(t[16:]))
 	if size > int64(len(payload)) {
 		return e, nil, false
 	}
+
 	e = Entry{
 		Kind:     Kind(t[0]),
 		Announce: t[1]&announceFlag != 0,
@@ -369,19 +355,25 @@ func parseEntry(t, payload []byte) (e Entry, rest []byte, ok bool) {
 		e.Offset = batch.Offset(binary.LittleEndian.Uint64(t[8:]))
 		return e, payload, e.Offset >= 0
 	}
+
+	// A placed batch has only its header here, and the table holds the checksum of that header.
 	if e.Kind == placedKind {
-		e.Kind, e.Placed, e.Batch = Append, true, payload[:size]
+		e.Kind = Append
+		e.Placed = true
+		e.Batch = payload[:size]
 		_, err := batch.SizeOf(e.Batch)
-		pinned := crc32.Checksum(e.Batch, castagnoli) == binary.LittleEndian.Uint32(t[20:])
-		return e, payload[size:], size == batch.HeaderSize && err == nil && pinned && e.Position >= 0
+		matches := crc32.Checksum(e.Batch, castagnoli) == binary.LittleEndian.Uint32(t[20:])
+		return e, payload[size:], size == batch.HeaderSize && err == nil && matches && e.Position >= 0
 	}
+
+	// A batch's CRC omits its first fields, so they are compared with the table, which the frame's CRC covers.
 	b, err := batch.First(payload[:size])
 	if e.Kind != Append || err != nil || int64(len(b)) != size {
 		return e, payload[size:], false
 	}
 	e.Batch = b
-	pinned := b.BaseOffset() == batch.Offset(binary.LittleEndian.Uint64(t[8:])) &&
+	matches := b.BaseOffset() == batch.Offset(binary.LittleEndian.Uint64(t[8:])) &&
 		b.LeaderEpoch() == batch.Epoch(binary.LittleEndian.Uint32(t[4:])) &&
 		b.CRC() == binary.LittleEndian.Uint32(t[20:])
-	return e, payload[size:], pinned && b.ComputeCRC() == b.CRC() && e.Position >= 0
+	return e, payload[size:], matches && b.ComputeCRC() == b.CRC() && e.Position >= 0
 }

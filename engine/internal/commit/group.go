@@ -19,24 +19,34 @@ func queueLimit(queueBytes int64, n int) int64 {
 	return queueBytes
 }
 
-// grouper decides which entries form the next group. It is pure.
+// grouper decides which entries form the next group. It does no I/O.
 type grouper struct {
-	maxBytes int64 // maximum size of a frame that holds all of a group's batches
-	budget   int64 // estimated bytes that the disk flushes in the target time
-	ceiling  int64 // of the budget
-	taken    int64 // size of a frame that holds all of the last group's batches
-	bulk     int   // groups since the last light log
-	cramped  bool  // the last group was limited by maxBytes, and left a backlog
+	// maxBytes is the hard limit of a group: the size of the largest frame that the files can take (fitGroups).
+	maxBytes int64
+	// budget is the soft limit: an estimate of the bytes that the disk flushes in the target time. It never exceeds
+	// ceiling.
+	budget, ceiling int64
+	// taken is the size of a frame that holds all of the last group's batches.
+	taken int64
+	// bulk counts the groups since a light log was last queued.
+	bulk int
+	// capped means that maxBytes limited the last group, and entries remained in the queue.
+	capped bool
 
-	plan    *diskmodel.Model // nil while it has no plan
-	turns   int              // how many of the logs that it writes once the next group may take
-	granted time.Time        // when turns was set
+	// plan is the disk model while that has a plan, and otherwise nil. The plan selects logs whose batches are placed,
+	// and so written only once. The next group may take turns of those logs, as computed at the time granted.
+	plan    *diskmodel.Model
+	turns   int
+	granted time.Time
 
-	last     map[uint64]int64 // each log's bytes in its latest group, while the load is heavy
-	index    map[uint64]int   // scratch: of each log's backlog
-	backlogs []backlog        // scratch: in the order of their oldest entries
-	owners   []int            // scratch: the backlog of each queued entry
-	light    []*backlog       // scratch
+	// last holds each log's bytes in its latest group, while the load is heavy.
+	last map[uint64]int64
+
+	// The remaining fields are scratch space for take.
+	backlogs []backlog      // in the order of their oldest entries
+	index    map[uint64]int // log ID to index in backlogs
+	owners   []int          // index in the queue to index in backlogs
+	light    []*backlog
 }
 
 // backlog is what one log has in the queue.
@@ -44,10 +54,13 @@ type backlog struct {
 	log     uint64
 	bytes   int64
 	entries int
-	load    int64 // bytes, plus those in its latest group: a busy log has little queued just after its turn
-	quota   int64 // bytes that the next group takes at most
-	taken   int64
-	held    bool // it is not the log's turn in the plan
+	// load is bytes plus the log's bytes in its latest group. Without those, a busy log would look light just after
+	// its turn.
+	load int64
+	// quota is how many bytes the next group may take from this log, and taken is how many it has taken.
+	quota, taken int64
+	// held means that the disk model's plan makes the log wait for a later group.
+	held bool
 }
 
 // tiny reports whether the log has only tiny batches, which pile up behind a long group.
@@ -64,7 +77,8 @@ func sizeInFrame(e *Entry) int64 { return entrySize + int64(len(e.Batch)) }
 func groupBytes(group []Entry) (all, placed int64) {
 	for i := range group {
 		n := int64(len(group[i].Batch))
-		if all += n; group[i].Placed {
+		all += n
+		if group[i].Placed {
 			placed += n
 		}
 	}
@@ -76,9 +90,12 @@ func (g *grouper) limit() int64 { return min(g.budget, g.maxBytes) }
 
 // follow applies the disk model's plan to the next group.
 func (g *grouper) follow(m *diskmodel.Model, clock func() time.Time) {
-	if g.plan = nil; m.Interval() > 0 {
+	g.plan = nil
+	if m.Interval() > 0 {
 		now := clock()
-		g.plan, g.turns, g.granted = m, m.Turns(now.Sub(g.granted)), now
+		g.plan = m
+		g.turns = m.Turns(now.Sub(g.granted))
+		g.granted = now
 	}
 }
 
@@ -88,39 +105,51 @@ func (g *grouper) follow(m *diskmodel.Model, clock func() time.Time) {
 // still has large portions, which are cheaper to write. The lightest logs need not wait for their turn. With
 // default batches on 200 partitions, turns give a fifth more throughput than the order of arrival.
 func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
-	g.taken, g.cramped = frameHeader, false
+	// A small queue becomes the group as it is, because choosing among its entries would gain nothing.
+	g.taken = frameHeader
+	g.capped = false
 	for i := 0; i < len(queue) && g.taken < smallGroup; i++ {
 		g.taken += sizeInFrame(&queue[i])
 	}
-	if g.plan == nil && g.taken < min(smallGroup, g.limit()) { // not worth a search
+	if g.plan == nil && g.taken < min(smallGroup, g.limit()) {
 		g.endBulk()
 		clear(g.last)
 		dst = append(dst, queue...)
 		clear(queue)
 		return dst, queue[:0]
 	}
+
+	// Give each log a quota. Light logs get up to a sixteenth of the group, and the others share the rest. Both
+	// steps leave enough space for the oldest entry.
 	g.count(queue)
 	g.hold()
 	first := sizeInFrame(&queue[0])
-	room := g.limit() - frameHeader
-	overtaken := g.overtake(min(room/16, g.maxBytes-frameHeader-first))
-	g.takeTurns(max(room-overtaken, first))
+	available := g.limit() - frameHeader
+	overtaken := g.overtake(min(available/16, g.maxBytes-frameHeader-first))
+	g.takeTurns(max(available-overtaken, first))
 
-	g.taken, rest = frameHeader, queue[:0]
+	// Move the entries that fit their log's quota. Once one entry of a log stays behind, its quota drops to zero, so
+	// that no later entry of that log passes it.
+	g.taken = frameHeader
+	rest = queue[:0]
 	for i := range queue {
 		b, size := &g.backlogs[g.owners[i]], sizeInFrame(&queue[i])
 		if b.taken+size > b.quota || len(dst) == maxEntries {
-			b.quota, rest = 0, append(rest, queue[i])
+			b.quota = 0
+			rest = append(rest, queue[i])
 			continue
 		}
-		dst, b.taken, g.taken = append(dst, queue[i]), b.taken+size, g.taken+size
+		dst = append(dst, queue[i])
+		b.taken += size
+		g.taken += size
 	}
+
 	for _, b := range g.backlogs {
 		if b.taken > 0 {
 			g.last[b.log] = b.taken
 		}
 	}
-	g.cramped = len(rest) > 0 && g.budget > g.maxBytes && (g.plan == nil || g.turns >= 0)
+	g.capped = len(rest) > 0 && g.budget > g.maxBytes && (g.plan == nil || g.turns >= 0)
 	clear(queue[len(rest):])
 	return dst, rest
 }
@@ -133,16 +162,19 @@ func (g *grouper) count(queue []Entry) {
 		n, known := g.index[queue[i].Log]
 		if !known {
 			n = len(g.backlogs)
-			g.index[queue[i].Log], g.backlogs = n, append(g.backlogs, backlog{log: queue[i].Log})
+			g.index[queue[i].Log] = n
+			g.backlogs = append(g.backlogs, backlog{log: queue[i].Log})
 		}
 		g.owners = append(g.owners, n)
 		g.backlogs[n].bytes += sizeInFrame(&queue[i])
 		g.backlogs[n].entries++
 	}
+
 	g.bulk++
 	for i := range g.backlogs {
 		b := &g.backlogs[i]
-		if b.load = b.bytes; !b.tiny() {
+		b.load = b.bytes
+		if !b.tiny() {
 			b.load += g.last[b.log]
 		}
 		if b.tiny() || b.load <= 2*(entrySize+lightBytes) {
@@ -151,7 +183,8 @@ func (g *grouper) count(queue []Entry) {
 	}
 }
 
-// hold marks the logs that the plan writes once, beyond the oldest that have their turns.
+// hold applies the plan's turns. Of the logs that the plan writes once, the oldest g.turns may join this group, and
+// hold marks the others.
 func (g *grouper) hold() {
 	for i := 0; g.plan != nil && i < len(g.backlogs); i++ {
 		if b := &g.backlogs[i]; g.plan.Once(b.log) {
@@ -170,9 +203,10 @@ func (g *grouper) endBulk() {
 	g.bulk = 0
 }
 
-// overtake grants the room to the lightest logs, and returns how much they use. Logs of similar load do not overtake
-// each other. Without it, a small producer beside a bulk load waits 3.5 times as long.
-func (g *grouper) overtake(room int64) (used int64) {
+// overtake gives the lightest logs quotas of at most available bytes in total, and returns that total. Logs of
+// similar load do not overtake each other. Without this rule, a small producer beside a bulk load waits 3.5 times as
+// long.
+func (g *grouper) overtake(available int64) (used int64) {
 	heaviest := slices.MaxFunc(g.backlogs, func(a, b backlog) int { return cmp.Compare(a.load, b.load) }).load
 	g.light = g.light[:0]
 	for i := range g.backlogs {
@@ -180,32 +214,36 @@ func (g *grouper) overtake(room int64) (used int64) {
 			g.light = append(g.light, b)
 		}
 	}
+
 	slices.SortStableFunc(g.light, func(a, b *backlog) int { return cmp.Compare(a.load, b.load) })
 	for _, b := range g.light {
-		if used+b.bytes <= room {
-			b.quota, used = b.bytes, used+b.bytes
+		if used+b.bytes <= available {
+			b.quota = b.bytes
+			used += b.bytes
 		}
 	}
 	return used
 }
 
-// takeTurns grants the room to the other logs, oldest first. It does not split a backlog to fill a small remainder.
-func (g *grouper) takeTurns(room int64) {
-	for i, least := 0, room/4; i < len(g.backlogs); i++ {
+// takeTurns divides the available bytes among the other logs, oldest first. It does not split a backlog to fill a
+// small remainder.
+func (g *grouper) takeTurns(available int64) {
+	for i, least := 0, available/4; i < len(g.backlogs); i++ {
 		b := &g.backlogs[i]
 		if b.quota > 0 || b.held {
 			continue
 		}
-		if b.bytes > room && room < least {
+		if b.bytes > available && available < least {
 			return
 		}
-		b.quota = min(b.bytes, room)
-		room -= b.quota
+		b.quota = min(b.bytes, available)
+		available -= b.quota
 	}
 }
 
-// observe adjusts the budget to the duration of the last group. It ignores groups that are much smaller than they could
-// have been. With the largest groups instead, a small producer beside a bulk load waits five times as long.
+// observe adjusts the budget to the duration of the last group. It ignores groups that are much smaller than they
+// could have been. If groups always had the largest size instead, a small producer beside a bulk load would wait
+// five times as long.
 func (g *grouper) observe(took time.Duration) {
 	if g.taken < g.limit()/2 {
 		return
@@ -214,6 +252,9 @@ func (g *grouper) observe(took time.Duration) {
 	if g.bulk > mixedGroups {
 		target = bulkGroupTime
 	}
+
+	// Move a quarter of the way to the size that would have met the target. One fast flush counts for at most twice
+	// the budget.
 	fits := int64(float64(g.taken) * float64(target) / float64(max(took, time.Microsecond)))
 	g.setBudget((3*g.budget + min(fits, 2*g.budget)) / 4)
 }

@@ -14,7 +14,7 @@ import (
 // Placed batches fill no file, but any of them may fall back into the frame, so a group must fit a file that exists. If
 // the disk could flush larger groups, the file that is prepared is therefore replaced by one that holds the largest.
 
-// ErrNoRoom means that a batch needs a larger file than the disk has room for.
+// ErrNoRoom means that a batch needs a larger file, and the disk lacks the free space for one.
 var ErrNoRoom = errors.New("no room for a larger commit-log file")
 
 // sizeFor returns the smallest permitted file size that is at least n, or the largest.
@@ -32,7 +32,7 @@ func (o *Options) sizeFor(n int64) int64 {
 // fileFor returns the size of a file that just holds a frame: it also has a header page and one for the rotation mark.
 func fileFor(frameBytes int64) int64 { return frameBytes + 2*disk.PageSize }
 
-// requestGrowth makes later files larger, if the disk has room.
+// requestGrowth makes later files larger, if the disk has enough free space.
 func (s *supply) requestGrowth() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,8 +46,11 @@ func (s *supply) nextSize() (size int64, required bool) {
 	if s.growthDue {
 		larger = max(larger, s.o.sizeFor(s.size+1))
 	}
-	s.growthDue, s.wanted = false, 0
+	s.growthDue = false
+	s.wanted = 0
 	s.mu.Unlock()
+
+	// Growth for the sake of throughput needs ample free space. Growth for a waiting frame is unconditional.
 	if larger > s.size {
 		if free, err := s.o.FS.Free(s.o.Dir); err == nil && free >= growthHeadroom*larger {
 			s.size = larger
@@ -94,15 +97,15 @@ func (s *supply) sizes() (smallest, ready int64) {
 	return smallest, ready
 }
 
-// room returns the bytes after an LSN in the files that are in use or prepared, and in those that may follow them. Files
-// never shrink, so each of those counts as large as the newest.
-func (s *supply) room(at LSN) int64 {
+// remaining returns the bytes after an LSN in the files that are in use or prepared, and in those that may follow
+// them. Files never shrink, so each future file counts as large as the newest.
+func (s *supply) remaining(at LSN) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.roomLocked(at)
+	return s.remainingLocked(at)
 }
 
-func (s *supply) roomLocked(at LSN) int64 {
+func (s *supply) remainingLocked(at LSN) int64 {
 	newest, more := s.used[len(s.used)-1], max(s.o.Files-len(s.used), 0)
 	if s.backingOff {
 		more = 0
@@ -110,15 +113,16 @@ func (s *supply) roomLocked(at LSN) int64 {
 	return int64(newest.end-at) + int64(more)*newest.size
 }
 
-// enlargeReady replaces the prepared file in the background by one of at least the given size, if the disk has room. It
-// returns false if no file is prepared, or zeros are being written to it.
+// enlargeReady replaces the prepared file in the background by one of at least the given size, if the disk has
+// enough free space. It returns false if no file is prepared, or zeros are being written to it.
 func (s *supply) enlargeReady(size int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ready == nil || s.filling {
 		return false
 	}
-	if size = s.o.sizeFor(size); s.ready.size < size {
+	size = s.o.sizeFor(size)
+	if s.ready.size < size {
 		s.wanted = size
 		s.withdrawReady()
 	}
@@ -128,9 +132,14 @@ func (s *supply) enlargeReady(size int64) bool {
 // fitGroups limits the next group to what the commit log takes without waiting for disk space: a frame fits any file in
 // rotation, the rest of the current one, or the one that is prepared.
 func (c *Committer) fitGroups() {
-	if c.groups.cramped && time.Since(c.enlarged) > growthWindow && c.files.enlargeReady(fileFor(int64(c.o.GroupBytes))) {
-		c.enlarged = time.Now()
+	// If the file size has limited the last group, ask for a file that holds the largest group.
+	if c.groups.capped && time.Since(c.enlarged) > growthWindow {
+		accepted := c.files.enlargeReady(fileFor(int64(c.o.GroupBytes)))
+		if accepted {
+			c.enlarged = time.Now()
+		}
 	}
+
 	smallest, ready := c.files.sizes()
 	c.smallest.Store(smallest)
 	frame := max(max(smallest, ready)-fileFor(0), int64(c.cur.end()-c.at)-disk.PageSize)
@@ -138,9 +147,9 @@ func (c *Committer) fitGroups() {
 	c.count.groupLimit.Store(c.groups.limit())
 }
 
-// checkRoom refuses a batch of n bytes that needs a larger file than the disk has room for. Its frame would block the
-// log.
-func (c *Committer) checkRoom(n int) error {
+// checkDiskSpace refuses a batch of n bytes that needs a larger file, if the disk lacks the free space for one. The
+// batch's frame would otherwise block the commit log.
+func (c *Committer) checkDiskSpace(n int) error {
 	if !c.logged() || int64(n) <= MaxBatch(c.smallest.Load()) {
 		return nil
 	}

@@ -17,9 +17,12 @@ type Plug struct {
 
 // plugs counts the plugs that a group may wait for. Committer.mu guards it.
 type plugs struct {
-	round   uint64 // advances whenever a group waits
-	fresh   int    // of this round
-	awaited int    // of the previous round, while the group waits
+	// round advances whenever a group begins to wait.
+	round uint64
+	// fresh counts the open plugs of this round.
+	fresh int
+	// awaited counts the open plugs of the previous round, while a group waits for them.
+	awaited int
 }
 
 // Plug asks that the entries which the caller queues before Unplug join one group.
@@ -30,7 +33,7 @@ func (c *Committer) Plug() Plug {
 	return Plug{c, c.plugs.round}
 }
 
-// Unplug must be called once.
+// Unplug ends the plug. The caller must call it exactly once.
 func (p Plug) Unplug() {
 	c := p.c
 	c.mu.Lock()

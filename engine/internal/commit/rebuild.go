@@ -15,6 +15,7 @@ func RebuildCheckpoint(fs disk.FS, dir string) (*Checkpoint, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Checkpoint{}
 	next := header{}
 	for i, seq := range slices.Backward(l.files) {
@@ -29,17 +30,21 @@ func RebuildCheckpoint(fs disk.FS, dir string) (*Checkpoint, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
+
+		// The newest file must be valid. An older one that is invalid, or does not end where its successor starts,
+		// is too old to be needed, and ends the run.
 		h, err := parseHeader(b)
 		newest := i == len(l.files)-1
 		switch {
 		case err != nil && newest:
 			return nil, fmt.Errorf("%s: %w", name, err)
 		case err != nil, !newest && (h.sequence+1 != next.sequence || h.end() != next.start):
-			return c, nil // this file is too old to be needed
+			return c, nil
 		case newest:
 			c.File = uint32(h.sequence + 1)
 		}
-		c.LSN, next = h.start, h
+		c.LSN = h.start
+		next = h
 	}
 	return c, nil
 }

@@ -91,11 +91,13 @@ func (r *replayer) run() error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+
 	if !r.from.Clean && r.from.lacksFile(l.files) {
 		if err := r.corrupt(fileName(r.dir, uint64(r.from.File-1)), 0, 0, "the newest file, which the checkpoint names, is missing"); err != nil {
 			return err
 		}
 	}
+
 	for _, seq := range l.files {
 		if err := r.file(seq); err != nil {
 			return err
@@ -107,6 +109,7 @@ func (r *replayer) run() error {
 	return nil
 }
 
+// file replays the frames of one file that the checkpoint does not cover.
 func (r *replayer) file(seq uint64) error {
 	name := fileName(r.dir, seq)
 	f, err := r.fs.Open(name)
@@ -118,21 +121,31 @@ func (r *replayer) file(seq uint64) error {
 	if err != nil {
 		return err
 	}
+
+	// Skip a file that the checkpoint covers completely.
 	s := scanner{replayer: r, f: f, name: name}
-	if ok, err := s.header(seq, size); err != nil || !ok || s.h.end() <= r.End { // a checkpoint may cover all of it
+	ok, err := s.header(seq, size)
+	if err != nil || !ok || s.h.end() <= r.End {
 		return err
 	}
-	if r.replayed && seq != r.last+1 { // all files that the checkpoint does not cover must exist
+
+	// From the first file that the checkpoint does not cover, all files must exist and have their full size.
+	if r.replayed && seq != r.last+1 {
 		if err := r.corrupt(fileName(r.dir, seq-1), 0, 0, "the file is missing"); err != nil {
 			return err
 		}
 	}
-	r.replayed, r.last, r.continues = true, seq, false
+	r.replayed = true
+	r.last = seq
+	r.continues = false
 	if size != s.h.size {
 		if err := r.corrupt(name, 0, 0, "the file has %d bytes, but its header says %d", size, s.h.size); err != nil {
 			return err
 		}
 	}
+
+	// Apply the frames up to the first invalid one, and then find out whether that is the end of the log or
+	// corruption. A clean shutdown leaves nothing to find. Only Salvage repeats the loop.
 	s.at = max(r.End, s.h.start)
 	for more := true; more; {
 		if err := s.frames(); err != nil || r.from.Clean {
@@ -151,14 +164,15 @@ type scanner struct {
 	f    disk.File
 	h    header
 	name string
-	at   LSN // of the next frame
+	at   LSN // the LSN of the next frame
 }
 
 // header reads the file's header. Salvage derives a corrupt one from the first frame; ok is false if there is none.
 func (s *scanner) header(seq uint64, size int64) (ok bool, err error) {
 	why := "the header is truncated"
 	if err := s.read(0, fileHeader); err == nil {
-		switch s.h, err = parseHeader(s.buf); {
+		s.h, err = parseHeader(s.buf)
+		switch {
 		case errors.Is(err, ErrCorrupt):
 			why = "the header is invalid"
 		case err != nil:
@@ -174,6 +188,8 @@ func (s *scanner) header(seq uint64, size int64) (ok bool, err error) {
 	if err := s.corrupt(s.name, 0, min(size, fileHeader), "%s", why); err != nil {
 		return false, err
 	}
+
+	// Only Salvage gets here. The first frame repeats the file's generation, and its LSN is the file's start.
 	if err := s.read(disk.PageSize, frameHeader); err != nil {
 		return false, endOfFile(err)
 	}
@@ -189,6 +205,9 @@ func (s *scanner) frames() error {
 		if err != nil || !ok {
 			return err
 		}
+
+		// A frame states how far the log was durable when it was written. If replay has not got that far, flushed
+		// frames are missing (C2).
 		if f.durable > s.End {
 			err := s.corrupt(s.name, 0, 0, "the frame or mark at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d",
 				f.lsn, f.durable, s.End)
@@ -197,10 +216,13 @@ func (s *scanner) frames() error {
 			}
 			s.End = f.durable
 		}
+
 		if f.mark() {
-			s.continues, s.Marked = f.rotate, !f.rotate
+			s.continues = f.rotate
+			s.Marked = !f.rotate
 			return nil
 		}
+
 		if err := s.confirm(f, entries); err != nil {
 			return err
 		}
@@ -210,7 +232,8 @@ func (s *scanner) frames() error {
 			return err
 		}
 		s.Frames++
-		s.at, s.End, s.Marked = f.end(), f.end(), false
+		s.at, s.End = f.end(), f.end()
+		s.Marked = false
 	}
 	return nil
 }
@@ -292,6 +315,7 @@ func (s *scanner) lookAhead() (more bool, err error) {
 			}
 		}
 	}
+
 	if !torn.mark() {
 		s.Torn, s.TornBytes = true, torn.size()
 	}
@@ -308,6 +332,7 @@ func (s *scanner) skipTo(next LSN) error {
 	if err != nil {
 		return err
 	}
+
 	if f, ok := parseFrame(s.buf, s.h.generation, s.at); ok && f.size() <= hi-lo {
 		if err := s.read(lo, int(f.size())); err != nil {
 			return err

@@ -48,9 +48,9 @@ func (s *supply) furtherBytes() int64 {
 // obtainable reports whether another file may be prepared without a checkpoint. The caller holds mu.
 func (s *supply) obtainable() bool { return len(s.used) < s.o.Files || s.furtherBytes() > 0 }
 
-// burstRoom is room with the further files, and reports whether those are allowed. It returns 0 while the committer waits for
-// a file that only a checkpoint can free.
-func (s *supply) burstRoom(at LSN) (room int64, bursting bool) {
+// burstRemaining is like remaining, but includes the files that a burst may add, and reports whether a burst is in
+// progress. It returns 0 while the committer waits for a file that only a checkpoint can free.
+func (s *supply) burstRemaining(at LSN) (remaining int64, bursting bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stuck := s.backingOff || !s.obtainable()
@@ -58,9 +58,9 @@ func (s *supply) burstRoom(at LSN) (room int64, bursting bool) {
 	case stuck && s.ready == nil && s.awaited.Load():
 		return 0, s.bursting
 	case stuck:
-		return s.roomLocked(at), s.bursting
+		return s.remainingLocked(at), s.bursting
 	}
-	return max(s.roomLocked(at), int64(s.used[len(s.used)-1].end-at)+s.furtherBytes()), s.bursting
+	return max(s.remainingLocked(at), int64(s.used[len(s.used)-1].end-at)+s.furtherBytes()), s.bursting
 }
 
 // FitDisk limits the log's growth to a part of the free space, and removes the spares of a burst that exceed it. Any

@@ -17,7 +17,7 @@ type delay struct {
 }
 
 func (d *delay) over(entries int, bytes int64) bool {
-	return entries >= d.entries || d.bytes > 0 && bytes >= d.bytes
+	return entries >= d.entries || (d.bytes > 0 && bytes >= d.bytes)
 }
 
 // overlapDelay spaces the flushes of a fast disk while requests overlap, because every flush wakes several threads in
@@ -35,10 +35,11 @@ func overlapDelay(group, queue []Entry, began time.Time, took time.Duration) del
 	return delay{began.Add(min(overlapInterval, overlapFlushes*took)), len(group) + len(queue), minBudget}
 }
 
-// plannedDelay spaces the groups by the interval of the disk model's plan. Logs that await their turns keep the queue
-// long, so its bytes say nothing. As in overlapDelay, producers that send only after an acknowledgement end the wait. A
-// heavy group shows that the disk is behind, and must not idle. At 80 MB/s on 16 partitions of a cloud volume, the delay
-// takes a fifth off the CPU time and the median.
+// plannedDelay spaces the groups by the interval of the disk model's plan. The queued bytes do not end this delay,
+// because logs that await their turns keep the queue long anyway. As in overlapDelay, the number of entries does end
+// it, so producers that send only after an acknowledgement lose nothing. No delay follows a heavy group, because the
+// disk is behind and must not idle. At 80 MB/s on 16 partitions of a cloud volume, the delay takes a fifth off the
+// CPU time and the median latency.
 func plannedDelay(interval time.Duration, group, queue []Entry, g diskmodel.Group) delay {
 	if g.Bytes >= HeavyGroup {
 		return delay{}
@@ -60,7 +61,8 @@ func tally(m *diskmodel.Model, group []Entry, portions int, began, ended time.Ti
 	for i := range group {
 		n := len(group[i].Batch)
 		m.Add(group[i].Log, n)
-		if g.Bytes += int64(n); group[i].Placed {
+		g.Bytes += int64(n)
+		if group[i].Placed {
 			g.Placed += int64(n)
 		}
 		if m.Large(n) {
@@ -91,8 +93,10 @@ func (c *Committer) Disk() (s diskmodel.Status) {
 // acknowledgement.
 func (c *Committer) planDelay(g diskmodel.Group, group []Entry) {
 	c.mu.Lock()
-	g.Queued, c.delay = c.queued-g.Bytes, nextDelay(c.model, group, c.queue, g)
+	g.Queued = c.queued - g.Bytes
+	c.delay = nextDelay(c.model, group, c.queue, g)
 	c.mu.Unlock()
+
 	g.Absorbed = c.observeBurst(g)
 	if l := c.limits.Load(); l != nil {
 		c.model.Configure(*l)
@@ -114,7 +118,7 @@ func (c *Committer) awaitDelay() bool {
 		return false
 	}
 	c.count.delayed.Add(1)
-	c.waitFor(c.delay.until, func() bool { return c.delay.over(len(c.queue), c.queued) || c.state() != nil })
+	c.waitFor(c.delay.until, func() bool { return c.delay.over(len(c.queue), c.queued) || c.stopErr() != nil })
 	return true
 }
 
@@ -130,8 +134,10 @@ func (c *Committer) waitFor(deadline time.Time, done func() bool) {
 	}
 }
 
+// endWait wakes waitFor at its deadline. It takes the lock so that the committer is not between its check and its
+// Wait.
 func (c *Committer) endWait() {
-	c.mu.Lock() // so that the committer is not between its check and its Wait
+	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.work.Signal()
 }

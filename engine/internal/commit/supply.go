@@ -18,33 +18,54 @@ import (
 
 // supply prepares commit-log files ahead of need and recycles old ones.
 type supply struct {
-	o          Options
-	mu         lock.Mutex
-	cond       sync.Cond
-	used       []*usedFile // in order of sequence; the last is the current one, or the one prepared
-	ready      *file       // prepared and not yet taken
-	spare      []spareFile
-	size       int64       // of new files; owned by the caller of prepare
-	preparing  int64       // the size of the spare that prepare holds, or 0
-	growthDue  bool        // see requestGrowth
-	wanted     int64       // see enlargeReady
-	required   int64       // the file size that a waiting frame needs, or 0
-	reserved   *emptyFile  // the next spare, reserved but not filled; owned by the caller of prepare
-	seq        uint64      // of the next file
-	base       LSN         // of the next file
-	names      int         // the highest spare number used so far
-	backingOff bool        // preparation is paused for lack of disk space or file descriptors
-	retry      *time.Timer // ends the backoff
-	filling    bool        // zeros are being written to ready (fill.go)
-	busyUntil  time.Time   // before which none are
-	bursting   bool        // the log may have more than Options.Files files (space.go)
-	limit      int64       // on the bytes of all files, while it has
-	done       bool
-	stopped    chan struct{} // closed when done is set
-	err        error
+	o    Options
+	mu   lock.Mutex
+	cond sync.Cond
 
-	awaited   atomic.Bool // the committer waits for the next file
-	contended atomic.Bool // a frame was flushed since the last chunk of zeros
+	// used holds the files that no checkpoint has freed, in order of sequence. The last is ready if that is set, and
+	// otherwise the committer's current file.
+	used []*usedFile
+	// ready is the prepared file, which the committer has not taken yet. It may be nil.
+	ready *file
+	// spare holds the files that can be reused. prepare takes the last.
+	spare []spareFile
+	// seq and base are the sequence and the first LSN of the next file to prepare.
+	seq  uint64
+	base LSN
+	// names is the highest number in the name of a spare so far.
+	names int
+
+	// The caller of prepare owns these two fields. size is the size of new files. reserved is the next spare, whose
+	// space is reserved but not filled, or nil.
+	size     int64
+	reserved *emptyFile
+
+	preparing int64 // the size of the spare that prepare holds, or 0
+	growthDue bool  // see requestGrowth
+	wanted    int64 // see enlargeReady
+	required  int64 // the file size that a waiting frame needs, or 0
+
+	// backingOff is set while preparation pauses for lack of disk space or file descriptors. retry ends the pause.
+	backingOff bool
+	retry      *time.Timer
+
+	// filling is set while zeros are being written to ready (fill.go). No zeros are written before busyUntil.
+	filling   bool
+	busyUntil time.Time
+
+	// While bursting is set, the log may have more than Options.Files files, of up to limit bytes in total
+	// (space.go).
+	bursting bool
+	limit    int64
+
+	done    bool
+	stopped chan struct{} // closed when done is set
+	err     error
+
+	// awaited is set while the committer waits for the next file.
+	awaited atomic.Bool
+	// contended is set if a frame was flushed since the last chunk of zeros.
+	contended atomic.Bool
 }
 
 // retryDelay is how long the supply backs off after resource exhaustion, unless a file is recycled sooner.
@@ -71,12 +92,15 @@ func openSupply(o Options, at LSN) (*supply, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.names = l.highest
 	for _, name := range l.spares {
 		if err := s.adopt(name); err != nil {
 			return nil, err
 		}
 	}
+
+	// The sequence continues after the highest existing file, so that no name is used twice.
 	for _, seq := range l.files {
 		name := s.spareName()
 		if err := o.FS.Rename(fileName(o.Dir, seq), name); err != nil {
@@ -87,6 +111,7 @@ func openSupply(o Options, at LSN) (*supply, error) {
 		}
 		s.seq = seq + 1
 	}
+
 	if err := s.removeSurplus(); err != nil {
 		return nil, err
 	}
@@ -138,10 +163,12 @@ func (s *supply) adopt(name string) error {
 	if err != nil {
 		return err
 	}
+
 	if size != s.o.sizeFor(size) {
 		return s.o.FS.Remove(name)
 	}
-	s.spare, s.size = append(s.spare, spareFile{name, size, written}), max(s.size, size)
+	s.spare = append(s.spare, spareFile{name, size, written})
+	s.size = max(s.size, size)
 	return nil
 }
 
@@ -164,6 +191,7 @@ func (s *supply) first() (*file, error) {
 // the lock. On error the spare is kept.
 func (s *supply) prepare(background bool) (*file, error) {
 	size, required := s.nextSize()
+
 	s.mu.Lock()
 	var spare spareFile
 	if n := len(s.spare); n > 0 {
@@ -172,17 +200,21 @@ func (s *supply) prepare(background bool) (*file, error) {
 	s.preparing = spare.size
 	h := header{sequence: s.seq, generation: newGeneration(), start: s.base, placing: s.o.Placing}
 	s.mu.Unlock()
+
+	// Obtain a file under a spare's name, replace it if it is too small, and then make it the next file.
 	spare, err := s.asSpare(spare, size, background)
 	if err == nil && background && spare.size < size {
 		spare, err = s.enlarge(spare, size, required)
 	}
 	var f *file
-	if h.size = spare.size; err == nil {
+	h.size = spare.size
+	if err == nil {
 		f, spare.name, err = takeSpare(s.o.FS, s.o.Dir, spare.name, h)
 	}
 	if err == nil && s.o.Direct {
 		f.direct, _ = disk.OpenDirect(s.o.FS, spare.name) // without it the file's writes are buffered
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.preparing = spare.size
@@ -192,8 +224,11 @@ func (s *supply) prepare(background bool) (*file, error) {
 		}
 		return nil, err
 	}
-	f.written = max(spare.written, disk.PageSize) // the header
-	s.seq, s.base = h.sequence+1, h.end()
+
+	// The first page counts as written, because it holds the header.
+	f.written = max(spare.written, disk.PageSize)
+	s.seq = h.sequence + 1
+	s.base = h.end()
 	return f, nil
 }
 
@@ -276,7 +311,7 @@ func (s *supply) backOff() {
 	})
 }
 
-// wantsFile waits until a file should be prepared; false when the supply is stopped.
+// wantsFile waits until a file should be prepared. It returns false if the supply is stopped.
 func (s *supply) wantsFile() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -300,6 +335,8 @@ func (s *supply) next(minBytes, written int64) (*file, error) {
 	defer s.mu.Unlock()
 	s.awaited.Store(true)
 	defer s.awaited.Store(false)
+
+	// If the prepared file is too small, hand it back, so that run prepares a larger one.
 	usable := func() bool { return s.ready != nil && !s.filling && s.ready.size >= minBytes }
 	for s.err == nil && !s.done && !usable() {
 		if s.ready != nil && !s.filling {
@@ -308,6 +345,7 @@ func (s *supply) next(minBytes, written int64) (*file, error) {
 		}
 		s.cond.Wait()
 	}
+
 	s.required = 0
 	switch {
 	case s.err != nil:
@@ -315,10 +353,13 @@ func (s *supply) next(minBytes, written int64) (*file, error) {
 	case !usable():
 		return nil, ErrClosed
 	}
+
+	// Record how much of both files is written, so that it is not zero-filled again when they are reused.
 	current := s.used[len(s.used)-2]
 	current.written = max(current.written, written)
 	f := s.ready
-	s.ready, s.used[len(s.used)-1].written = nil, f.written
+	s.used[len(s.used)-1].written = f.written
+	s.ready = nil
 	s.cond.Broadcast()
 	return f, nil
 }
@@ -328,12 +369,16 @@ func (s *supply) next(minBytes, written int64) (*file, error) {
 func (s *supply) withdrawReady() {
 	f := s.ready
 	_ = f.Close() // its header is synced, and takeSpare syncs any zeros
-	s.ready, s.used, s.spare = nil, s.used[:len(s.used)-1], append(s.spare, f.asSpare())
-	s.seq, s.base = f.sequence, f.start
+	s.ready = nil
+	s.used = s.used[:len(s.used)-1]
+	s.spare = append(s.spare, f.asSpare())
+	s.seq = f.sequence
+	s.base = f.start
 	s.cond.Broadcast()
 }
 
-// recycle turns the files that end at or below at into spares, up to the one that the checkpoint names.
+// recycle turns the files that end at or below at into spares. It stops before the file that the checkpoint names
+// (Checkpoint.File), because recovery requires that file to exist.
 func (s *supply) recycle(at LSN, named uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -344,6 +389,7 @@ func (s *supply) recycle(at LSN, named uint32) {
 		s.used = s.used[1:]
 		s.backingOff = false // a spare is available now
 	}
+
 	if len(s.used) <= max(s.o.Files-1, minFiles) {
 		s.bursting = false
 	}

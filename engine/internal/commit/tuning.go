@@ -8,7 +8,8 @@ import (
 
 // Spacing (spacing.go).
 const (
-	// While requests overlap, flushes start at most every overlapInterval, or overlapFlushes times their duration.
+	// While requests overlap, flushes start overlapFlushes times their duration apart, but at most overlapInterval
+	// apart.
 	overlapInterval = time.Millisecond
 	overlapFlushes  = 4
 )
@@ -75,12 +76,13 @@ const (
 
 // Bursts (burst.go).
 const (
-	// Commits queue while a group and the entries behind it have burstQueue bytes. The background begins to yield when that
-	// is so for queueingFrom of the last queueingTime, and stops altogether at queueingTo.
+	// Commits count as queueing while a group and the entries behind it have at least burstQueue bytes. Background
+	// writes begin to yield when commits have queued for the fraction queueingFrom of the last queueingTime, and
+	// stop altogether at the fraction queueingTo.
 	burstQueue               = 512 << 10
 	queueingTime             = 100 * time.Millisecond
 	queueingFrom, queueingTo = 0.3, 0.6
-	// From absorbingDemand of the way between them, the log may grow, and the disk model places little.
+	// Once burst.demand reaches absorbingDemand, the log may grow, and the disk model places few batches.
 	absorbingDemand = 0.5
 	// The background gets its share back while a burst grows from absorbedFrom to absorbedTo of the log's capacity.
 	absorbedFrom, absorbedTo = 0.47, 0.55

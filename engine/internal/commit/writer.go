@@ -59,14 +59,17 @@ func (w *writer) stopDirect() {
 // flush writes a frame at pos, and makes it durable together with the batches that it places. Unless it fails, the
 // queue's earlier writes have completed too.
 func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp) error {
+	// A small frame that places nothing needs only one direct write, which is durable by itself.
 	frameOnly, size := len(placed) == 0, (&disk.WriteOp{Bufs: frame}).Len()
-	durable := frameOnly && size <= pieceBytes // one write is all that it takes
+	durable := frameOnly && size <= pieceBytes
 	done, err := w.direct(f, frame, pos, durable)
 	switch {
 	case done && (durable || err != nil):
 		return err
 	case !done:
-		if f.direct != nil { // the page cache may lack the last page, and would read it for a partial write
+		// Write through the page cache. After direct writes the cache may lack the last page, and a partial write
+		// would make the kernel read it, so the frame is padded.
+		if f.direct != nil {
 			frame = append(frame, zeros[:disk.PageUp(size)-size])
 		}
 		if err := f.WriteVec(frame, pos); err != nil {
@@ -74,6 +77,8 @@ func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp)
 		}
 		w.q.Wait()
 	}
+
+	// Sync the frame and the segments of the placed batches together, so that they can share the device's flush.
 	if frameOnly {
 		return f.Sync()
 	}
@@ -95,6 +100,9 @@ func (w *writer) direct(f *file, bufs [][]byte, pos int64, durable bool) (done b
 	if w.staged == nil || f.direct == nil {
 		return false, nil
 	}
+
+	// Copy the buffers to aligned memory and write them, stagedPieces at a time. Of several errors, a real failure
+	// takes precedence over a refusal of direct I/O.
 	for from := (gather{bufs: bufs}); len(from.bufs) > 0 && err == nil; {
 		n := 0
 		for ; n < stagedPieces && len(from.bufs) > 0; n++ {
@@ -103,6 +111,7 @@ func (w *writer) direct(f *file, bufs [][]byte, pos int64, durable bool) (done b
 			pos += int64(len(w.pieces[n][0]))
 			w.q.Write(&w.ops[n])
 		}
+
 		w.q.Wait()
 		for i := range n {
 			if failed := w.ops[i].Err; failed != nil && (err == nil || disk.DirectRefused(err)) {
@@ -110,8 +119,11 @@ func (w *writer) direct(f *file, bufs [][]byte, pos int64, durable bool) (done b
 			}
 		}
 	}
+
+	// If the file system refuses direct I/O, this and all later writes go through the page cache.
 	if disk.DirectRefused(err) && !disk.SyncFailed(err) {
-		if w.stopDirect(); w.refused != nil {
+		w.stopDirect()
+		if w.refused != nil {
 			w.refused(err)
 		}
 		return false, nil
@@ -130,8 +142,11 @@ func (g *gather) next(dst []byte) []byte {
 	n := 0
 	for len(g.bufs) > 0 && n < len(dst) {
 		copied := copy(dst[n:], g.bufs[0][g.skip:])
-		if n, g.skip = n+copied, g.skip+copied; g.skip == len(g.bufs[0]) {
-			g.bufs, g.skip = g.bufs[1:], 0
+		n += copied
+		g.skip += copied
+		if g.skip == len(g.bufs[0]) {
+			g.bufs = g.bufs[1:]
+			g.skip = 0
 		}
 	}
 	dst = dst[:disk.PageUp(int64(n))]
