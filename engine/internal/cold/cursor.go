@@ -12,9 +12,12 @@ type Need int
 
 // The needs.
 const (
-	Ahead Need = iota // by a request that may follow
-	Soon              // by a request in progress
-	Now               // by a caller that waits
+	// Ahead is read-ahead for a request that may follow.
+	Ahead Need = iota
+	// Soon is for a request in progress.
+	Soon
+	// Now is for a caller that is waiting for the bytes.
+	Now
 )
 
 // share returns how many bytes of the memory may be in use after a load is admitted (C5).
@@ -27,23 +30,27 @@ type Caching int
 const (
 	// Auto bypasses the page cache for a large range that is read for the first time, so that a lone reader displaces
 	// nothing. The second read loads the page cache for all others.
-	Auto   Caching = iota
-	Keep           // the range will be read again
-	Bypass         // it will not, and the read does not count as a first one
+	Auto Caching = iota
+	// Keep reads through the page cache, because the range will be read again.
+	Keep
+	// Bypass avoids the page cache, because the range will not be read again. Auto does not count it as a first
+	// read.
+	Bypass
 )
 
 // Cursor is one reader's hold on loads of a File, which other Cursors may share. It belongs to one goroutine at a time,
 // and must be closed or parked.
 type Cursor struct {
-	// The caller's notes, which survive parking.
-	Floor, Ceiling int64 // the next batch to read begins at one of these positions, or between them
-	Streak         int64 // bytes read in sequence
+	// These fields belong to the caller, and survive parking. The next batch to read begins at a position in [Floor,
+	// Ceiling]. Streak is the number of bytes that the caller has read in sequence.
+	Floor, Ceiling int64
+	Streak         int64
 
 	r       *Reader
 	file    *File
 	caching Caching
 	loads   []*load // without gaps, by position
-	period  int     // when it was parked
+	period  int     // Reader.period when it was parked
 }
 
 // Open returns a Cursor without loads.
@@ -63,20 +70,30 @@ func (c *Cursor) find(pos int64) *load {
 	return nil
 }
 
-// Load starts the reads of what the Cursor lacks of [lo, hi), and reports whether there was memory for all of them. x
-// belongs to the File's segment, which the caller references, and covers the range. lo must not be lower than in an
-// earlier call. Read-ahead stops at a range that is in the page cache.
+// Load starts to read the parts of [lo, hi) that the Cursor does not hold yet, and does not wait for them. x must
+// cover the range and belong to the File's segment, which the caller references. lo must not be lower than in an
+// earlier call.
+//
+// Load returns false if it has stopped early: there is no memory, the segment has no checksums left, or read-ahead
+// has reached a range that is in the page cache.
 func (c *Cursor) Load(x segment.Sums, lo, hi int64, need Need) (ok bool) {
+	// Skip the bytes that the Cursor already holds.
 	pos := lo
 	for l := c.find(pos); l != nil; l = c.find(pos) {
 		pos = l.Hi
 	}
+
+	// Cover the rest with loads. Sharing another Cursor's load saves a read.
 	large := hi-lo >= MinStream
 	for ok = true; ok && pos < hi; {
-		if ok = c.join(pos) || c.extend(x, pos, hi, need, large); ok {
+		ok = c.join(pos) || c.extend(x, pos, hi, need, large)
+		if ok {
 			pos = c.loads[len(c.loads)-1].Hi
 		}
 	}
+
+	// A load that was queued as read-ahead may be urgent by now. Raise the needs, and start the reads that the depth
+	// allows.
 	c.r.mu.Lock()
 	for _, l := range c.loads {
 		if l.Lo < hi {
@@ -89,12 +106,13 @@ func (c *Cursor) Load(x segment.Sums, lo, hi int64, need Need) (ok bool) {
 	return ok
 }
 
-// join adds another Cursor's load that has pos, if there is one.
+// join adds another Cursor's load that contains pos, and reports whether there is one. A load without any Cursor
+// does not qualify, because the Reader may have skipped its reads.
 func (c *Cursor) join(pos int64) bool {
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
 	for _, l := range c.file.loads {
-		if l.has(pos) && l.cursors > 0 && !l.failed && !c.r.wasteful(l, pos) { // without a Cursor its pieces are skipped
+		if l.has(pos) && l.cursors > 0 && !l.failed && !c.r.wasteful(l, pos) {
 			l.cursors++
 			c.loads = append(c.loads, l)
 			return true
@@ -103,8 +121,10 @@ func (c *Cursor) join(pos int64) bool {
 	return false
 }
 
-// extend adds a new load for the first part of [pos, hi).
+// extend queues a new load for the first part of [pos, hi), and reports whether it did. large says that the caller's
+// whole range is large enough to bypass the page cache.
 func (c *Cursor) extend(x segment.Sums, pos, hi int64, need Need, large bool) bool {
+	// A load may be half again its usual size, so that no small remainder needs a read of its own.
 	if hi-pos > loadBytes*3/2 {
 		hi = pos + loadBytes
 	}
@@ -112,23 +132,32 @@ func (c *Cursor) extend(x segment.Sums, pos, hi int64, need Need, large bool) bo
 	if err != nil {
 		return false
 	}
+
+	// Reading ahead gains nothing if the page cache has the bytes.
 	cached := x.Cached(pos, hi)
 	if cached && need == Ahead {
 		return false
 	}
+
 	r, f := c.r, c.file
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	// Auto bypasses the page cache only for the first read of a range, which is one outside [f.lo, f.hi).
 	first := c.caching == Auto && large && !cached && r.direct.Load() && (pos < f.lo || hi > f.hi)
 	caching := Keep
-	if first || c.caching == Bypass && !cached {
+	if first || (c.caching == Bypass && !cached) {
 		caching = Bypass
 	}
+
 	l := r.enqueue(f, extent, need, caching)
 	if l == nil {
 		return false
 	}
-	if c.loads = append(c.loads, l); first {
+	c.loads = append(c.loads, l)
+
+	// Remember the range, so that its second reader loads the page cache.
+	if first {
 		if f.lo == f.hi {
 			f.lo = pos
 		}
@@ -155,7 +184,8 @@ func (c *Cursor) Slices(dst [][]byte, lo, hi int64) (_ [][]byte, ok bool) {
 			return dst, false
 		}
 		p = p[:min(int64(len(p)), hi-lo)]
-		dst, lo = append(dst, p), lo+int64(len(p))
+		dst = append(dst, p)
+		lo += int64(len(p))
 	}
 	return dst, true
 }
@@ -223,13 +253,15 @@ func (c *Cursor) release(n int) {
 	c.loads = slices.Delete(c.loads, 0, n)
 }
 
-// parking is where a Cursor waits for its reader's next request, which names only an offset.
+// parking is the key of a parked Cursor. It has an offset and no position, because the next fetch names only an
+// offset.
 type parking struct {
 	file   *File
 	offset batch.Offset
 }
 
-// Park hands the Cursor to the next Resume at an offset. It is closed if none comes.
+// Park keeps the Cursor and its read-ahead for the next Resume at an offset. The Reader closes the Cursor if no
+// Resume comes within idlePeriods, and at once if it cannot park it.
 func (c *Cursor) Park(offset batch.Offset) {
 	r, at := c.r, parking{c.file, offset}
 	r.mu.Lock()
@@ -238,7 +270,8 @@ func (c *Cursor) Park(offset batch.Offset) {
 		c.release(len(c.loads))
 		return
 	}
-	r.parked[at], c.period = c, r.period
+	r.parked[at] = c
+	c.period = r.period
 }
 
 // Resume returns the Cursor that is parked at an offset, or nil.
@@ -257,7 +290,7 @@ func (r *Reader) Parked() int {
 	return len(r.parked)
 }
 
-// expire closes the Cursors that were parked in a period or earlier. The caller holds mu.
+// expire closes the Cursors that were parked in the given period or earlier. The caller holds mu.
 func (r *Reader) expire(period int) {
 	for at, c := range r.parked {
 		if c.period <= period {

@@ -6,13 +6,14 @@ import "time"
 // add to that wait. So while clients append, the limit falls when a read takes much longer than the fastest one did.
 type depth struct {
 	bytes   int64
-	fastest time.Duration // 0: none yet
-	// what was appended during the last read. A heavy load delays every read, whatever the limit, so readers may have
-	// that much in flight. Otherwise a follower could never catch up.
-	rival int64
+	fastest time.Duration // 0 before the first read
+	// competing is the number of bytes that clients appended during the last read. A heavy write load delays every
+	// read, whatever the limit, so readers may have that much in flight. Otherwise a follower could never catch up.
+	competing int64
 
-	appended int64     // the total when limit was last called
-	changed  time.Time // when limit last found it changed
+	// appended is the total of all appends when limit was last called, and changed is when limit last saw it grow.
+	appended int64
+	changed  time.Time
 }
 
 const (
@@ -29,7 +30,8 @@ const (
 
 func newDepth() depth { return depth{bytes: initialDepth} }
 
-// observe notes the duration of a direct read of about pieceBytes. limited says that others are waiting for their turn.
+// observe adjusts the limit to the duration of a direct read of about pieceBytes. limited says that other reads are
+// queued, so a higher limit would be used.
 func (d *depth) observe(took time.Duration, limited bool) {
 	if d.fastest == 0 || took < d.fastest {
 		d.fastest = took
@@ -49,5 +51,5 @@ func (d *depth) limit(appended int64, now time.Time) int64 {
 	if now.Sub(d.changed) >= idleAfter {
 		return maxDepth
 	}
-	return min(max(d.bytes, d.rival), maxDepth)
+	return min(max(d.bytes, d.competing), maxDepth)
 }

@@ -18,10 +18,10 @@ func TestDepthKeepsTheVolumeBusyAndItsQueueShort(t *testing.T) {
 		alone := max(v.latency, transfer(pieceBytes))
 		d.observe(alone, true)
 		for i := range int64(1000) {
-			flying := d.limit(i+1, now)
-			d.observe(max(alone, transfer(flying)), true)
-			if queue := transfer(flying); i > 500 && (queue < v.latency || queue > 3*alone) {
-				t.Fatalf("%+v: %d bytes are in flight, which take %v", v, flying, queue)
+			bytesInFlight := d.limit(i+1, now)
+			d.observe(max(alone, transfer(bytesInFlight)), true)
+			if queue := transfer(bytesInFlight); i > 500 && (queue < v.latency || queue > 3*alone) {
+				t.Fatalf("%+v: %d bytes are in flight, which take %v", v, bytesInFlight, queue)
 			}
 		}
 	}
@@ -32,7 +32,7 @@ func TestDepthFollowsTheAppends(t *testing.T) {
 	if n := d.limit(100, now); n != minDepth {
 		t.Errorf("beside a light load: %d", n)
 	}
-	d.rival = 3 << 20
+	d.competing = 3 << 20
 	if n := d.limit(4<<20, now); n != 3<<20 {
 		t.Errorf("beside a heavy load: %d", n)
 	}

@@ -5,6 +5,16 @@
 //	one load for     memory from        io_uring, or a      one goroutine    waits for
 //	each MiB         one arena          thread each         for each load    the load
 //
+// A load is an extent of a segment, about 1 MiB of whole checksum units, together with the memory for it. A piece is
+// one read of a load. A Cursor holds the loads of one consumer. A cold read takes these steps:
+//
+//  1. The engine gets the consumer's Cursor from Reader.Resume, or a new one from Reader.Open.
+//  2. Cursor.Load shares the loads of other Cursors (join), and queues new ones for the rest (extend, enqueue).
+//  3. Reader.admit takes pieces from the queue while the depth allows, and Reader.start begins their I/O.
+//  4. Reader.finish runs after each piece and admits more. After a load's last piece, Reader.complete verifies it.
+//  5. Cursor.At, Slices and Copy wait for that verification, and return the bytes.
+//  6. Cursor.Advance releases the loads that were consumed, and Cursor.Park keeps the rest for the next fetch.
+//
 // The package only speeds reads up. It never waits for memory, and explains no failure: its caller then reads through
 // the page cache (segment.Sums.CheckCold), which locates corruption and reports errors.
 //

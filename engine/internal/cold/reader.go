@@ -19,16 +19,19 @@ const (
 	// serves smaller ones better.
 	MinStream = 128 << 10
 
-	// The most reads in flight: in a ring, and with a thread each.
+	// At most ringReads reads are in flight with io_uring, and at most threadReads if each takes a thread.
 	ringReads, threadReads = 32, 16
 )
 
 // Options configure a Reader.
 type Options struct {
-	FS     disk.FS
-	Bytes  int    // of memory; 0: nothing can be loaded
-	Direct bool   // bypass the page cache, unless the file system refuses that
-	Busy   func() // called when the Reader begins to hold memory, and so needs Trim; must not block
+	FS disk.FS
+	// Bytes is the size of the memory for loads. If it is 0, nothing can be loaded.
+	Bytes int
+	// Direct lets reads bypass the page cache, unless the file system refuses that.
+	Direct bool
+	// Busy is called when the Reader begins to hold memory, and so needs calls of Trim. It must not block.
+	Busy func()
 }
 
 // Reader reads for all logs of a disk. It is safe for concurrent use.
@@ -39,24 +42,25 @@ type Reader struct {
 	appended atomic.Int64
 	running  sync.WaitGroup
 
-	mu     lock.Mutex
-	arena  *disk.Arena // nil while idle
-	free   space
-	used   int
-	queue  []*load // those with a piece that has not started, oldest first
-	reads  int     // in flight
-	flying int64   // their bytes
-	depth  depth
-	parked map[parking]*Cursor
-	period int // calls of Trim
-	active int // the period of the last load
-	closed bool
+	mu            lock.Mutex
+	arena         *disk.Arena // nil while idle
+	free          space
+	used          int     // bytes of the arena that loads hold
+	queue         []*load // the loads with a piece that has not started, oldest first
+	reads         int     // pieces in flight
+	bytesInFlight int64   // bytes of those pieces
+	depth         depth
+	parked        map[parking]*Cursor
+	period        int // calls of Trim
+	active        int // the period of the last load
+	closed        bool
 }
 
 // File is the Reader's state for one Segment, guarded by the Reader's lock. The zero value is ready.
 type File struct {
-	loads  []*load
-	lo, hi int64 // encloses all that Auto has read
+	loads []*load
+	// [lo, hi) encloses every range for which Auto has bypassed the page cache.
+	lo, hi int64
 }
 
 // load is an extent of a segment in memory, or on its way there.
@@ -73,9 +77,9 @@ type load struct {
 
 	// Guarded by the Reader's lock.
 	need    Need
-	cursors int
-	started int  // bytes of mem
-	pieces  int  // in flight
+	cursors int  // Cursors that hold the load
+	started int  // bytes of mem whose pieces have been admitted
+	pieces  int  // pieces in flight
 	ended   bool // done is closed
 	failed  bool
 }
@@ -107,13 +111,15 @@ func New(o Options) *Reader {
 // Appended notes bytes that clients have appended. Their flushes share the disk with the reads.
 func (r *Reader) Appended(bytes int64) { r.appended.Add(bytes) }
 
-// enqueue makes a load for one Cursor; nil if there is no memory for it. The caller holds mu.
+// enqueue queues a new load for one Cursor. It returns nil if there is no memory for it. The caller holds mu.
 func (r *Reader) enqueue(f *File, x segment.Extent, need Need, caching Caching) *load {
 	l := &load{Extent: x, file: f, need: need, caching: caching, cursors: 1}
 	size := int(disk.PageUp(x.Hi) - l.pos())
 	if r.closed || r.used+size > need.share(r.o.Bytes) {
 		return nil
 	}
+
+	// The first load after an idle time maps the arena.
 	var err error
 	if r.arena == nil {
 		if r.arena, err = disk.NewArena(r.o.Bytes); err != nil {
@@ -123,13 +129,19 @@ func (r *Reader) enqueue(f *File, x segment.Extent, need Need, caching Caching) 
 		r.free = space{{0, r.o.Bytes}}
 		r.o.Busy()
 	}
+
 	var ok bool
 	if l.region, ok = r.free.take(size); !ok {
 		return nil
 	}
-	l.mem, l.done = r.arena.Bytes()[l.region.at:][:size:size], make(chan struct{})
-	r.used, r.active = r.used+size, r.period
-	r.queue, f.loads = append(r.queue, l), append(f.loads, l)
+	l.mem = r.arena.Bytes()[l.region.at:][:size:size]
+	l.done = make(chan struct{})
+	r.used += size
+	r.active = r.period
+
+	// The load keeps its segment open, and Close waiting, until complete has run (C4).
+	r.queue = append(r.queue, l)
+	f.loads = append(f.loads, l)
 	x.Segment().Acquire()
 	r.running.Add(1)
 	return l
@@ -140,19 +152,21 @@ type piece struct {
 	disk.ReadOp
 	load     *load
 	size     int64
-	wanted   bool
+	wanted   bool // false: skip the read
 	began    time.Time
 	appended int64 // Reader.appended at that time
 }
 
-// admit takes as many pieces as the depth allows, the most needed first. The caller holds mu, and must start them after
-// it has unlocked that.
+// admit takes as many pieces from the queue as the depth allows. The caller holds mu, and must pass the pieces to
+// start after it has unlocked.
 func (r *Reader) admit() (pieces []*piece) {
 	if len(r.queue) == 0 {
 		return nil
 	}
+
 	limit := r.depth.limit(r.appended.Load(), time.Now())
-	for len(r.queue) > 0 && r.reads < r.maxReads && r.flying < limit {
+	for len(r.queue) > 0 && r.reads < r.maxReads && r.bytesInFlight < limit {
+		// Choose the oldest of the loads with the highest need.
 		i := 0
 		for j, l := range r.queue {
 			if l.need > r.queue[i].need {
@@ -160,12 +174,19 @@ func (r *Reader) admit() (pieces []*piece) {
 			}
 		}
 		l := r.queue[i]
+
+		// Divide the rest of the load into equal pieces of at most pieceBytes, and take the first.
 		left := int64(len(l.mem) - l.started)
 		from, n := l.started, disk.PageUp(left/((left+pieceBytes-1)/pieceBytes))
-		if l.started += int(n); l.started == len(l.mem) {
+		l.started += int(n)
+		if l.started == len(l.mem) {
 			r.queue = slices.Delete(r.queue, i, i+1)
 		}
-		l.pieces, r.reads, r.flying = l.pieces+1, r.reads+1, r.flying+n
+
+		// A piece that is no longer wanted is still admitted, because only finish completes and frees a load.
+		l.pieces++
+		r.reads++
+		r.bytesInFlight += n
 		pieces = append(pieces, &piece{ReadOp: disk.ReadOp{Off: l.pos() + int64(from), P: l.mem[from:][:n]}, load: l, size: n,
 			wanted: l.cursors > 0 && !l.failed && !r.closed})
 	}
@@ -180,11 +201,19 @@ func (r *Reader) start(pieces []*piece) {
 			go r.finish(p)
 			continue
 		}
+
+		// A direct read covers whole pages. A read through the page cache stops at the end of the load.
 		l.open.Do(func() { r.open(l) })
-		if p.File = l.handle; p.File == nil {
-			p.File, p.P = l.Segment().File(), p.P[:p.needed()]
+		p.File = l.handle
+		if p.File == nil {
+			p.File = l.Segment().File()
+			p.P = p.P[:p.needed()]
 		}
-		p.began, p.appended = time.Now(), r.appended.Load()
+
+		// If the load should bypass the page cache but has no direct handle, a blocking uncached read is the
+		// substitute.
+		p.began = time.Now()
+		p.appended = r.appended.Load()
 		if l.handle == nil && l.caching == Bypass {
 			go func() {
 				if disk.ReadUncached(p.File, p.P, p.Off) == nil {
@@ -205,7 +234,8 @@ func (p *piece) needed() int { return int(min(p.size, p.load.Hi-p.Off)) }
 func (r *Reader) open(l *load) {
 	if l.caching == Bypass && r.direct.Load() {
 		f, err := disk.OpenDirect(r.o.FS, l.Segment().Path)
-		if r.noteRefusal(err); err == nil {
+		r.noteRefusal(err)
+		if err == nil {
 			l.handle = f
 			return
 		}
@@ -213,6 +243,7 @@ func (r *Reader) open(l *load) {
 	l.Distrust()
 }
 
+// noteRefusal turns direct reads off for good if err says that the file system refuses them.
 func (r *Reader) noteRefusal(err error) {
 	if disk.DirectRefused(err) {
 		r.direct.Store(false)
@@ -225,18 +256,24 @@ func (r *Reader) finish(p *piece) {
 	if !ok {
 		r.noteRefusal(p.Err)
 	}
+
 	r.mu.Lock()
 	if ok {
-		r.depth.rival = r.appended.Load() - p.appended
+		r.depth.competing = r.appended.Load() - p.appended
 	}
 	if ok && l.handle != nil && p.size >= pieceBytes/2 {
 		r.depth.observe(took, len(r.queue) > 0)
 	}
-	l.pieces, r.reads, r.flying = l.pieces-1, r.reads-1, r.flying-p.size
+
+	l.pieces--
+	r.reads--
+	r.bytesInFlight -= p.size
 	l.failed = l.failed || !ok
-	last, next := l.pieces == 0 && l.started == len(l.mem), r.admit()
+	last := l.pieces == 0 && l.started == len(l.mem)
+	next := r.admit()
 	wanted := !l.failed && l.cursors > 0
 	r.mu.Unlock()
+
 	r.start(next)
 	if last {
 		// Verifying takes half as long as sending. In a goroutine of its own, it delays neither the next reads nor the
@@ -253,9 +290,11 @@ func (r *Reader) complete(l *load, wanted bool) {
 		_ = l.handle.Close() // read-only
 	}
 	_ = l.Segment().Release() // read-only
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.ended, l.failed = true, !intact
+	l.ended = true
+	l.failed = !intact
 	close(l.done)
 	r.freeIfUnused(l)
 }
@@ -267,19 +306,23 @@ func (r *Reader) freeIfUnused(l *load) {
 	}
 	l.file.loads = slices.DeleteFunc(l.file.loads, func(x *load) bool { return x == l })
 	r.free.give(l.region)
-	if r.used -= l.region.size; r.closed {
+	r.used -= l.region.size
+	if r.closed {
 		r.unmapIfUnused()
 	}
 }
 
+// unmapIfUnused returns the arena to the system if no load uses it, and resets the depth. The caller holds mu.
 func (r *Reader) unmapIfUnused() {
 	if r.used == 0 && r.arena != nil {
 		_ = r.arena.Free() // fails only for an invalid range
-		r.arena, r.depth.bytes, r.depth.fastest = nil, initialDepth, 0
+		r.arena = nil
+		r.depth.bytes = initialDepth
+		r.depth.fastest = 0
 	}
 }
 
-// idlePeriods is after how many calls of Trim a parked Cursor is closed, and unused memory is returned.
+// idlePeriods is the number of calls of Trim after which a parked Cursor is closed, and unused memory is returned.
 const idlePeriods = 10
 
 // Trim ends a period, which should be about a second. It reports whether the Reader still holds memory.

@@ -2,7 +2,7 @@ package cold
 
 import "slices"
 
-// space is the free ranges of an arena, in order, with a gap between any two.
+// space lists the free ranges of an arena in order. No two of them are adjacent.
 type space []region
 
 type region struct{ at, size int }
@@ -15,13 +15,14 @@ func (s *space) take(size int) (r region, ok bool) {
 	}
 	free := &(*s)[i]
 	r = region{free.at, size}
-	if *free = (region{free.at + size, free.size - size}); free.size == 0 {
+	*free = region{free.at + size, free.size - size}
+	if free.size == 0 {
 		*s = slices.Delete(*s, i, i+1)
 	}
 	return r, true
 }
 
-// give frees a range.
+// give frees a range, and merges it with its free neighbours.
 func (s *space) give(r region) {
 	from, _ := slices.BinarySearchFunc(*s, r.at, func(x region, at int) int { return x.at - at })
 	to := from

@@ -5,7 +5,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Extent is the bytes [Lo, Hi) of whole units, for a caller that reads them into its own memory.
+// Extent is the byte range [Lo, Hi) of whole units (see Sums), for a caller that reads them into its own memory.
 type Extent struct {
 	Lo, Hi int64
 	x      Sums
@@ -58,7 +58,9 @@ func (x Sums) Cached(lo, hi int64) bool {
 	if !disk.CacheIsOpaque(x.seg.file) {
 		return false
 	}
-	return x.seg.readCached(make([]byte, 1), hi-1) // no unit is trusted then, so the probe may load pages
+	// The kernel does not say what is cached, so probe the last byte. The probe may load pages, which is harmless,
+	// because CheckCold skips no unit of such a file.
+	return x.seg.readCached(make([]byte, 1), hi-1)
 }
 
 // Run is a few batches that a reader can verify without the 64 KiB units around them. A batch's own CRC covers all but
@@ -66,8 +68,8 @@ func (x Sums) Cached(lo, hi int64) bool {
 // index and the log's epoch history, which were both built from verified headers, supply the offset and the epoch.
 type Run struct {
 	Lo, Hi int64
-	// The batch at Lo ends at offset first, or if that is NoOffset, begins the segment. The batch at position lastPos ends
-	// at offset last, or if that is NoOffset, the run ends the segment.
+	// first is the last offset of the batch at Lo, or NoOffset if that batch begins the segment. last is the last
+	// offset of the batch at position lastPos, or NoOffset if the run ends the segment.
 	first, last batch.Offset
 	lastPos     int64
 }
@@ -75,19 +77,24 @@ type Run struct {
 // MaxRun is the size in bytes of the largest Run.
 const MaxRun = 48 << 10
 
-// Run returns the Run from the result of FloorOffset that includes the batches that begin at or before pos. ok is false if
-// it would be too large. It needs the log's lock unless the segment is sealed.
+// Run returns the Run that starts at floor, a result of FloorOffset, and includes every batch that begins at or
+// before pos. ok is false if it would be too large. It needs the log's lock unless the segment is sealed.
 func (s *Segment) Run(floor, pos int64) (r Run, ok bool) {
 	r = Run{Lo: floor, Hi: s.size, first: batch.NoOffset, last: batch.NoOffset}
 	if floor > 0 {
 		e, ok := s.ceiling(s.Base, floor)
-		if r.first = e.Last; !ok || e.Pos != floor {
+		r.first = e.Last
+		if !ok || e.Pos != floor {
 			return r, false
 		}
 	}
+
+	// The run ends with the first indexed batch at or after pos, because the index knows that batch's last offset.
+	// The index entry after it bounds the bytes to read.
 	if e, ok := s.ceiling(s.Base, pos); ok {
 		r.last, r.lastPos = e.Last, e.Pos
-		if e, ok = s.ceiling(s.Base, e.Pos+1); ok {
+		e, ok = s.ceiling(s.Base, e.Pos+1)
+		if ok {
 			r.Hi = e.Pos
 		}
 	}
@@ -96,15 +103,19 @@ func (s *Segment) Run(floor, pos int64) (r Run, ok bool) {
 
 // WalkRun reads a Run through the page cache, and calls f with the position of each of its batches. They must all have
 // the given epoch, and no offset gap between them: with both ends known, that determines every offset. It returns false
-// if that does not hold or anything is corrupt, and the caller must then discard what f has seen. x must be as old as r.
+// if that does not hold or anything is corrupt, and the caller must then discard what f has seen. The caller must take x
+// and r in the same state of the segment.
 func (x Sums) WalkRun(r Run, epoch batch.Epoch, f func(pos int64, b batch.Batch)) (intact bool) {
 	pool := walkBuffers.Get().(*[]byte)
 	defer walkBuffers.Put(pool)
+
+	// The read loads pages beyond the run, which must not pass for verified ones.
 	x.trust.unset(0, int(r.Hi/blockSize)+1+readAhead)
 	p := (*pool)[:r.Hi-r.Lo]
 	if x.seg.ReadAt(p, r.Lo) != nil {
 		return false
 	}
+
 	next := x.seg.Base
 	for pos := r.Lo; pos < r.Hi; {
 		b, err := batch.First(p[pos-r.Lo:])
@@ -117,8 +128,10 @@ func (x Sums) WalkRun(r Run, epoch batch.Epoch, f func(pos int64, b batch.Batch)
 		if b.BaseOffset() != next {
 			return false
 		}
+
 		f(pos, b)
-		if next = b.NextOffset(); r.last != batch.NoOffset && pos == r.lastPos {
+		next = b.NextOffset()
+		if r.last != batch.NoOffset && pos == r.lastPos {
 			return b.LastOffset() == r.last
 		}
 		pos += int64(len(b))

@@ -55,21 +55,28 @@ func (p *Patch) Accepts(batches []byte) bool {
 func (p *Patch) Apply(batches []byte, size, allocated int64) error {
 	s := p.x.seg
 	_, modified, undated := s.Times()
+
+	// The kernel reads a partial last page before it writes to it. If that page is unreadable, it must be removed
+	// first.
 	if last := (size - 1) &^ (disk.PageSize - 1); p.Hi == size && disk.IsUnreadable(s.ReadAt(make([]byte, 1), last)) {
-		if err := s.file.Truncate(last); err != nil { // the last page is partial, so the kernel would read it first
+		if err := s.file.Truncate(last); err != nil {
 			return err
 		}
 	}
-	if err := s.file.Allocate(max(allocated, p.Hi)); err != nil { // a file that was cut short has lost its space
+	// A file that was truncated has lost its preallocated space.
+	if err := s.file.Allocate(max(allocated, p.Hi)); err != nil {
 		return err
 	}
+
 	err := disk.WriteVecUncached(s.file, [][]byte{batches[p.Lo-p.from : p.Hi-p.from]}, p.Lo)
 	if err = errors.Join(err, s.Sync()); err != nil {
-		_, _ = disk.Evict(s.fs, s.Path, p.Lo) // or the cached repair would hide the corruption from the next process
+		// A repair that exists only in the page cache would hide the corruption from the next process.
+		_, _ = disk.Evict(s.fs, s.Path, p.Lo)
 		return fmt.Errorf("repair %s: %w", s.Path, err)
 	}
+
 	if undated == nil {
-		_ = s.SetModified(modified) // on failure its records are only retained longer
+		_ = s.SetModified(modified) // If this fails, the records are only retained longer.
 	}
 	return nil
 }
@@ -78,7 +85,8 @@ func (p *Patch) Apply(batches []byte, size, allocated int64) error {
 // maxBytes or meets one that does not. It ignores the segment's checksums, so offsets and epochs are not verified. floor
 // is the position of a batch at or before from, and size the readable size.
 func (s *Segment) Salvage(from, end batch.Offset, floor, size int64, maxBytes int) (dst []byte) {
-	_ = s.Walk(floor, size, func(pos int64, h batch.Batch, _ int64) bool { // it ends where the damage is
+	// Walk fails at the first corrupt header. The batches before it are the result, so the error is ignored.
+	_ = s.Walk(floor, size, func(pos int64, h batch.Batch, _ int64) bool {
 		if h.NextOffset() <= from {
 			return true
 		}

@@ -8,9 +8,12 @@ import (
 // direct is an active segment's state for writes that bypass the page cache. Such a write ends on a page boundary, so
 // it leaves zero padding after the last batch.
 type direct struct {
-	padded int64 // where the last direct write ended; 0: there was none. Guarded by the log's lock
+	// padded is where the last direct write ended, or 0 if there was none. The log's lock guards it.
+	padded int64
 
-	draft   *seal.Draft // of all bytes from 0 on, or nil. Guarded by the log's lock
+	// draft is the seal in progress, which covers all bytes from 0 on, or nil. noDraft means that it was dropped for
+	// good. The log's lock guards both.
+	draft   *seal.Draft
 	noDraft bool
 }
 
@@ -23,7 +26,7 @@ const (
 )
 
 // Draft adds the batch that will be written at pos to the segment's seal. If the segment has had a direct write and
-// every batch was added, Seal does not read the file. Under the log's lock.
+// every batch was added, Seal does not read the file. The caller holds the log's lock.
 func (s *Segment) Draft(b batch.Batch, pos int64, known *seal.Blocks) {
 	if s.draft == nil && pos == 0 && !s.noDraft {
 		s.draft = seal.NewDraft(s.Base, s.interval)
@@ -37,13 +40,13 @@ func (s *Segment) Draft(b batch.Batch, pos int64, known *seal.Blocks) {
 	}
 }
 
-// DropDraft discards the draft permanently. Under the log's lock.
+// DropDraft discards the draft permanently. The caller holds the log's lock.
 func (s *Segment) DropDraft() { s.draft, s.noDraft = nil, true }
 
-// Pad notes that a direct write is about to extend the file to end. Under the log's lock.
+// Pad notes that a direct write is about to extend the file to end. The caller holds the log's lock.
 func (s *Segment) Pad(end int64) { s.padded = end }
 
-// Padded reports whether the file may be longer than size because of padding. Under the log's lock.
+// Padded reports whether the file may be longer than size because of padding. The caller holds the log's lock.
 func (s *Segment) Padded(size int64) bool { return !s.Sealed() && s.padded > size }
 
 // Unpad durably truncates the file of a rolled segment to its final size. It may run concurrently with Seal, which does

@@ -13,12 +13,17 @@ import (
 func (s *Segment) Resume(from *Segment, pos int64) error {
 	from.mustBeActive(from.Path, "resume from")
 	all := from.prefixes.groups
+
+	// Resume at the last group that begins below pos. Empty groups share the position of the next one, so first is
+	// the first group with that position.
 	last := sort.Search(len(all), func(i int) bool { return int64(all[i].pos) >= pos }) - 1
 	if last < 0 {
 		return nil
 	}
 	at := all[last]
-	first := sort.Search(last, func(i int) bool { return all[i].pos >= at.pos }) // empty blocks share the next group's position
+	first := sort.Search(last, func(i int) bool { return all[i].pos >= at.pos })
+
+	// The truncated index lacks the newest timestamp of some ranges, so read their headers again.
 	x, ranges := from.heap.Until(int64(at.pos))
 	for _, r := range ranges {
 		err := s.Walk(r[0], int64(at.pos), func(p int64, h batch.Batch, _ int64) bool {
@@ -31,7 +36,10 @@ func (s *Segment) Resume(from *Segment, pos int64) error {
 			return err
 		}
 	}
-	s.heap, s.prefixes = x, prefixes{groups: slices.Clone(all[:first]), sum: at.before}
-	s.size, s.next = int64(at.pos), s.Base+batch.Offset(at.base)
+
+	s.heap = x
+	s.prefixes = prefixes{groups: slices.Clone(all[:first]), sum: at.before}
+	s.size = int64(at.pos)
+	s.next = s.Base + batch.Offset(at.base)
 	return nil
 }

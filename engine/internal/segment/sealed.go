@@ -44,6 +44,9 @@ func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, 
 		mu.Unlock()
 		return nil
 	}
+
+	// Copy what the side files need, so that the I/O runs without the lock. Only a segment that had direct writes
+	// uses its draft, because reading it back would go to the disk.
 	sums, aborted := s.Sums(), s.aborted.Entries()
 	source, padded := seal.Source{LogID: log, End: end, Aborted: aborted, Limit: limit}, s.padded
 	if padded > 0 && s.draft != nil && s.draft.Size() == sums.size {
@@ -51,6 +54,7 @@ func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, 
 	}
 	s.Acquire()
 	mu.Unlock()
+
 	if end < sums.next {
 		panic(fmt.Sprintf("segment %s ends at offset %d, but is being sealed with end %d", s.Path, sums.next, end))
 	}
@@ -63,13 +67,18 @@ func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, 
 	return errors.Join(err, s.Release())
 }
 
-// adopt switches to the mapped index. Under the log's lock.
+// adopt switches to the mapped index. The caller holds the log's lock.
 func (s *Segment) adopt(h seal.Header, x *index.Files) {
-	s.size, s.next, s.head, s.allocated, s.trust = h.Size, h.Next, h, h.Size, new(trust)
+	s.size, s.allocated = h.Size, h.Size
+	s.next = h.Next
+	s.head = h
+	s.trust = new(trust)
 	if !s.mapped.CompareAndSwap(nil, x) {
 		panic(fmt.Sprintf("segment %s was sealed twice at the same time", s.Path))
 	}
-	s.heap, s.prefixes, s.draft = index.Heap{}, prefixes{}, nil
+	s.heap = index.Heap{}
+	s.prefixes = prefixes{}
+	s.draft = nil
 }
 
 // writeSideFiles is the part of Seal that does I/O.
@@ -77,21 +86,29 @@ func (s *Segment) writeSideFiles(d disk.FS, sums Sums, of seal.Source, padded in
 	if err := s.finalizeFile(sums.size, padded); err != nil {
 		return h, nil, err
 	}
+
 	dir := path.Dir(s.Path)
-	of.Dir, of.Base, of.Log, of.Size, of.Interval, of.Accept = dir, s.Base, s.file, sums.size, s.interval, sums.accept
+	of.Dir = dir
+	of.Base = s.Base
+	of.Log = s.file
+	of.Size = sums.size
+	of.Interval = s.interval
+	of.Accept = sums.accept
 	h, err = seal.Build(d, of)
 	if errors.Is(err, seal.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if errors.Is(err, ErrCorrupt) || disk.IsUnreadable(err) && !disk.SyncFailed(err) {
+	if errors.Is(err, ErrCorrupt) || (disk.IsUnreadable(err) && !disk.SyncFailed(err)) {
 		err = sums.Explain(err, 0, sums.size)
 	}
+
 	if err == nil {
 		err = d.SyncDir(dir)
 	}
 	if err != nil {
 		return h, nil, fmt.Errorf("seal: %w", err)
 	}
+
 	x, err = index.Open(d, dir, s.Base, index.Bounds{Size: h.Size, Next: h.Next, Sums: &h.Index})
 	if err != nil {
 		return h, nil, fmt.Errorf("seal: read back: %w", err)
@@ -151,6 +168,7 @@ func openSealed(d disk.FS, dir string, base batch.Offset, log uint64, damaged bo
 	return s, nil
 }
 
+// openSideFiles checks the seal against the .log, and loads the side files that it covers.
 func (s *Segment) openSideFiles(dir string, log uint64, damaged bool) error {
 	d := s.fs
 	h, err := seal.Read(d, dir, s.Base)
@@ -161,20 +179,24 @@ func (s *Segment) openSideFiles(dir string, log uint64, damaged bool) error {
 		return fmt.Errorf("%w: %s belongs to log %d, but is in the directory of log %d; restore the files from a backup",
 			ErrCorrupt, seal.Name(dir, s.Base), h.Log, log)
 	}
+
 	size, err := s.file.Size()
 	if err != nil {
 		return err
 	}
+	// OpenDamaged accepts a .log that is too short or wrong at its ends, but not one that is too long.
 	if !damaged || size > h.Size {
 		if err := s.matchesSeal(&h, size); err != nil {
 			return err
 		}
 	}
+
 	if h.Aborted.Entries > 0 {
 		if s.aborted, err = txn.ReadFile(d, dir, s.Base, txn.Bounds{Size: h.Size, Next: h.Next, Sum: &h.Aborted}); err != nil {
 			return unsealed(err)
 		}
 	}
+
 	x, err := index.Open(d, dir, s.Base, index.Bounds{Size: h.Size, Next: h.Next, Sums: &h.Index})
 	if err != nil {
 		return unsealed(err)

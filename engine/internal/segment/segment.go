@@ -79,7 +79,7 @@ type Segment struct {
 	stored
 	lookup
 	direct
-	size     int64        // S1
+	size     int64        // readable bytes (S1)
 	next     batch.Offset // offset after the last record
 	interval int64        // never changes
 	prefixes prefixes     // empty when sealed
@@ -210,12 +210,15 @@ func (s *Segment) TryAcquire() bool {
 	return false
 }
 
-// Append makes the batch at position Size, which was just written, readable; h needs to hold its header only, size is
-// the whole batch's.
+// Append makes the batch at position Size, which was just written, readable. h needs to hold only the header, and
+// size is the length of the whole batch.
 func (s *Segment) Append(h batch.Batch, size int64) {
 	s.mustBeActive(s.Path, "append to")
-	if at := len(s.prefixes.groups); s.add(h, size) {
-		s.trust.set(at, len(s.prefixes.groups)) // the whole group comes from memory
+	at := len(s.prefixes.groups)
+	begins := s.add(h, size)
+	if begins {
+		// This process has written every byte of the new group, so readers need not verify it.
+		s.trust.set(at, len(s.prefixes.groups))
 	}
 }
 
@@ -263,14 +266,18 @@ var walkBuffers = sync.Pool{New: func() any { b := make([]byte, walkBuffer); ret
 func (s *Segment) Walk(pos, end int64, f func(pos int64, h batch.Batch, size int64) bool) error {
 	pool := walkBuffers.Get().(*[]byte)
 	defer walkBuffers.Put(pool)
-	have, from := []byte(nil), pos // have holds the file's bytes starting at from
+
+	// have holds the file's bytes from position from on. step is the size of the next read, and last is the size of
+	// the previous batch. load makes have include the n bytes at pos.
+	have, from := []byte(nil), pos
 	step, last := int64(firstWalk), int64(0)
-	load := func(n int64) error { // loads the n bytes at pos
+	load := func(n int64) error {
 		if pos-from+n <= int64(len(have)) {
 			return nil
 		}
 		from = pos
-		if have = (*pool)[:batch.HeaderSize]; n == batch.HeaderSize && last >= largeBatch && s.readCached(have, pos) {
+		have = (*pool)[:batch.HeaderSize]
+		if n == batch.HeaderSize && last >= largeBatch && s.readCached(have, pos) {
 			return nil
 		}
 		have = (*pool)[:min(step, end-pos)]
@@ -280,6 +287,7 @@ func (s *Segment) Walk(pos, end int64, f func(pos int64, h batch.Batch, size int
 		}
 		return nil
 	}
+
 	for pos < end {
 		if end-pos < batch.HeaderSize {
 			return corrupt(s.Path, pos, "only %d bytes remain, but a batch header has %d", end-pos, batch.HeaderSize)
@@ -287,6 +295,7 @@ func (s *Segment) Walk(pos, end int64, f func(pos int64, h batch.Batch, size int
 		if err := load(batch.HeaderSize); err != nil {
 			return err
 		}
+
 		h := batch.Batch(have[pos-from:][:batch.HeaderSize])
 		size, err := batch.SizeOf(h)
 		if err != nil {
@@ -296,12 +305,14 @@ func (s *Segment) Walk(pos, end int64, f func(pos int64, h batch.Batch, size int
 			return corrupt(s.Path, pos, "invalid batch: %d bytes, base offset %d, last offset delta %d; %d bytes remain",
 				size, h.BaseOffset(), h.LastOffsetDelta(), end-pos)
 		}
+
 		if h.Control() && size <= MaxControl {
 			if err := load(size); err != nil {
 				return err
 			}
 			h = batch.Batch(have[pos-from:][:size])
 		}
+
 		if !f(pos, h, size) {
 			return nil
 		}
@@ -331,7 +342,8 @@ func (s *Segment) Restore(b []byte, size int64, next batch.Offset) (rest []byte,
 	if err != nil {
 		return nil, err
 	}
-	s.heap, s.prefixes, s.size, s.next = x, p, size, next
+	s.heap, s.prefixes = x, p
+	s.size, s.next = size, next
 	return rest, nil
 }
 
@@ -376,7 +388,7 @@ type Location struct {
 }
 
 // Find locates the batch that holds offset or, if the offset is in a gap, the next batch. ok is false at the end.
-// After an error, at ends where the search has stopped.
+// After an error, at is the last batch that the search has passed, or the empty range at from.
 func (s *Segment) Find(offset batch.Offset, from, end int64) (at Location, ok bool, err error) {
 	at.Pos = from
 	err = s.Walk(from, end, func(pos int64, h batch.Batch, size int64) bool {

@@ -66,22 +66,28 @@ func parsePrefixes(b []byte, base batch.Offset, size int64, next batch.Offset) (
 	n := int64(le.Uint32(b[4:]))
 	p.sum = le.Uint32(b)
 	b = b[8:]
-	if n > int64(len(b)/groupSize) || (n == 0) != (size == 0) || n == 0 && p.sum != 0 {
+	if n > int64(len(b)/groupSize) || (n == 0) != (size == 0) || (n == 0 && p.sum != 0) {
 		return prefixes{}, nil, fmt.Errorf("%w: %d groups of prefix sums in %d bytes, for a segment of %d",
 			index.ErrCorrupt, n, len(b), size)
 	}
+
 	p.groups = make([]group, n)
 	last := group{}
 	for i := range p.groups {
 		g := group{le.Uint32(b), le.Uint32(b[4:]), le.Uint32(b[8:])}
 		b = b[groupSize:]
+
+		// The first group starts at zero. Each later one equals its predecessor, which is then empty, or lies beyond
+		// it.
 		first, same := int64(i)*seal.BlockSize, g == last
 		switch rises := g.pos > last.pos && g.base > last.base; {
 		case i == 0 && g.pos == 0 && g.before == 0, i > 0 && (same || rises):
 		default:
 			return prefixes{}, nil, fmt.Errorf("%w: group %d of prefix sums is %+v after %+v", index.ErrCorrupt, i, g, last)
 		}
-		ends := i == len(p.groups)-1 && int64(g.pos) >= first+seal.BlockSize // a batch must begin in the last group's own block
+
+		// No group begins before its block, and the last group must begin within its own block.
+		ends := i == len(p.groups)-1 && int64(g.pos) >= first+seal.BlockSize
 		if int64(g.pos) < first || ends || int64(g.pos) >= size || base+batch.Offset(g.base) >= next {
 			return prefixes{}, nil,
 				fmt.Errorf("%w: group %d of prefix sums is %+v, in a segment of %d bytes with offsets [%d, %d)",
@@ -143,11 +149,13 @@ func (x *Sums) load() error {
 		x.checksums = *k
 		return nil
 	}
+
 	if table, err := seal.ReadTable(s.fs, path.Dir(s.Path), s.head); err == nil {
 		x.checksums = checksums{table: table}
 	} else if err := x.rebuild(); err != nil {
 		return err
 	}
+
 	k := x.checksums
 	s.checksums.CompareAndSwap(nil, &k) // another goroutine may have won
 	x.checksums = *s.checksums.Load()
@@ -179,7 +187,9 @@ func (x *Sums) units(lo, hi int64) (u, end int) {
 		return int(lo / seal.BlockSize), int((hi + seal.BlockSize - 1) / seal.BlockSize)
 	}
 	u, end = min(int(lo/seal.BlockSize), len(x.groups)-1), min(int((hi+seal.BlockSize-1)/seal.BlockSize), len(x.groups))
-	for x.at(u) > lo { // in the middle of a large batch
+
+	// A large batch may have begun in an earlier block, and then belongs to that block's unit.
+	for x.at(u) > lo {
 		u--
 	}
 	for end-1 > u && x.at(end-1) >= hi {
@@ -188,7 +198,7 @@ func (x *Sums) units(lo, hi int64) (u, end int) {
 	return u, end
 }
 
-// at is where unit u begins, and the one before it ends.
+// at returns the position at which unit u begins, which is where the previous unit ends.
 func (x *Sums) at(u int) int64 {
 	switch {
 	case x.table != nil:

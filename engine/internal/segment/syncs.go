@@ -16,6 +16,7 @@ type syncs struct {
 	err     error
 }
 
+// do runs a sync or write-back, and records its error for SyncError.
 func (s *syncs) do(call func() error) error {
 	s.mu.Lock()
 	if s.running == nil {
@@ -25,6 +26,7 @@ func (s *syncs) do(call func() error) error {
 	running.Add(1)
 	s.mu.Unlock()
 	defer running.Done()
+
 	err := call()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -57,8 +57,8 @@ func (t *trust) set(u, end int) {
 	t.setLocked(u, end)
 }
 
-// setLast is set for units that were the last of a segment of that size. A direct write may have extended the last one
-// since, with bytes that no one has verified.
+// setLast is like set, for units that ended the segment when it had the given size. If a direct write has extended
+// the last unit since, that unit has unverified bytes, and setLast leaves it out.
 func (t *trust) setLast(u, end int, size int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

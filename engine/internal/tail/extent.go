@@ -7,11 +7,13 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Extent is consecutive whole batches of one log, back to back in a Cache.
+// Extent describes consecutive whole batches of one log that lie back to back in a Cache.
 type Extent struct {
 	Base, Next batch.Offset // [Base, Next)
 	ref        Ref
-	buffered   bool // it was written through the page cache, and is kept only for the direct extent that follows
+	// buffered means that the batches were written through the page cache. Such an extent is kept only to lead a
+	// reader to the direct extent that follows it.
+	buffered bool
 }
 
 // Extent describes the batches with offsets [base, next) in bytes that the caller holds in this chunk.
@@ -59,10 +61,10 @@ func (xs Extents) from(offset batch.Offset) Extents {
 	return xs[sort.Search(len(xs), func(i int) bool { return xs[i].Next > offset }):]
 }
 
-// Pinned is batches that stay in memory until Release. The zero value is empty.
+// Pinned holds batches that stay in memory until Release. The zero value is empty.
 type Pinned struct {
 	Bufs   [][]byte // whole batches, read only
-	Size   int      // of all Bufs, in bytes
+	Size   int      // total bytes in Bufs
 	chunks []*Chunk
 }
 
@@ -76,7 +78,9 @@ func (p *Pinned) Pin(ref Ref) bool {
 }
 
 func (p *Pinned) add(ch *Chunk, b []byte) {
-	p.chunks, p.Bufs, p.Size = append(p.chunks, ch), append(p.Bufs, b), p.Size+len(b)
+	p.chunks = append(p.chunks, ch)
+	p.Bufs = append(p.Bufs, b)
+	p.Size += len(b)
 }
 
 // Release unpins everything and empties p.
@@ -89,9 +93,9 @@ func (p *Pinned) Release() {
 	p.Bufs, p.chunks, p.Size = p.Bufs[:0], p.chunks[:0], 0
 }
 
-// Read adds batches to p, beginning with the one that holds from: those that end at or below end, until p has maxBytes,
-// but at least one if p is empty. It stops at a gap between extents and at an evicted one. It returns the offset after the
-// last batch pinned.
+// Read pins batches and adds them to p, beginning with the one that holds from. It adds only batches that end at or
+// below end and keep p within maxBytes, except that an empty p gets its first batch whatever the size. It stops at a
+// gap between extents and at an evicted extent. It returns the offset after the last batch pinned.
 func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next batch.Offset) {
 	next = from
 	for _, x := range xs.from(from) {
@@ -102,6 +106,8 @@ func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next ba
 		if !ok {
 			break
 		}
+
+		// Only an extent that is not wanted whole needs a walk through its batch headers.
 		last := x.Next
 		if x.Base < next || x.Next > end || p.Size+len(b) > maxBytes {
 			b, last = slice(b, next, end, maxBytes-p.Size, p.Size == 0)
@@ -110,8 +116,10 @@ func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next ba
 			x.ref.Unpin()
 			break
 		}
+
 		p.add(x.ref.chunk, b)
-		if next = last; next < x.Next {
+		next = last
+		if next < x.Next {
 			break
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // A socket that refers to one byte keeps a whole huge page, which would then take memory beside its replacement. So a
 // loan pins its chunk until the reader expects the socket to be done, and at most half of the chunks are on loan (T6).
 type loan struct {
-	filled  atomic.Int64 // bytes of the chunk
+	filled  atomic.Int64 // bytes stored in the chunk
 	offered atomic.Int64 // bytes that readers wanted to lend
 	lent    atomic.Bool
 	open    int // loans that have not ended; guarded by Cache.loanMu
@@ -26,9 +26,13 @@ func (c *Cache) AllowLending(replacePages func(mem []byte) error) { c.replacePag
 // Lend returns nil if the caller must copy the bytes. Otherwise they will never change, even after Release (T5), and the
 // caller must call end once.
 func (p *Pinned) Lend() (end func()) {
-	if len(p.chunks) < len(p.Bufs) { // they are not in a Cache
+	// Buffers without a chunk are not in a Cache, so nothing keeps them from changing.
+	if len(p.chunks) < len(p.Bufs) {
 		return nil
 	}
+
+	// Lending pays only for a chunk with several readers, which shows when readers have offered more bytes than it
+	// holds. A chunk that was lent before needs new pages anyway.
 	worthwhile := false
 	for i, ch := range p.chunks {
 		if ch.cache.replacePages == nil {
@@ -40,6 +44,7 @@ func (p *Pinned) Lend() (end func()) {
 	if !worthwhile {
 		return nil
 	}
+
 	chunks := slices.Compact(slices.Clone(p.chunks))
 	for i, ch := range chunks {
 		if !ch.beginLoan() {
@@ -47,6 +52,7 @@ func (p *Pinned) Lend() (end func()) {
 			return nil
 		}
 	}
+
 	for _, ch := range chunks {
 		ch.loan.lent.Store(true)
 	}
@@ -73,7 +79,8 @@ func endLoans(chunks []*Chunk) {
 	for _, ch := range chunks {
 		c := ch.cache
 		c.loanMu.Lock()
-		if ch.loan.open--; ch.loan.open == 0 {
+		ch.loan.open--
+		if ch.loan.open == 0 {
 			c.onLoan--
 		}
 		c.loanMu.Unlock()

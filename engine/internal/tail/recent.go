@@ -9,14 +9,15 @@ import (
 // Length is the number of batches tracked for each log, at 64 bytes each.
 const Length = 128
 
-// directBytesPerEntry bounds the memory of the entries that AddDirect keeps, to a twentieth of the cache.
+// directBytesPerEntry is how many direct bytes let AddDirect keep one entry. It bounds the memory of those entries
+// to a twentieth of the cache.
 const directBytesPerEntry = 1 << 10
 
 // Entry is one batch.
 type Entry struct {
 	Base, Next batch.Offset // [Base, Next)
 	Segment    batch.Offset // base offset of the batch's segment
-	Position   int64        // of the batch in that segment
+	Position   int64        // byte position of the batch in that segment
 	Size       int32        // bytes
 	Ref        Ref          // zero if the bytes are not cached
 }
@@ -75,6 +76,7 @@ func (r *Recent) AddDirect(xs []Extent) {
 	for first > max(r.n-bytes/directBytesPerEntry, 0) && !r.at(first-1).Ref.evicted() {
 		first--
 	}
+
 	for i := first; i < r.n; i++ {
 		e := r.at(i)
 		r.Direct = append(r.Direct, Extent{Base: e.Base, Next: e.Next, ref: e.Ref, buffered: true})

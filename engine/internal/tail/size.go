@@ -9,20 +9,22 @@ import (
 // few periods, so it grows ahead of a reader that falls behind, and shrinks when that has caught up or gone. A reader
 // that is beyond the ring already reads from the disk, and does not count.
 const (
-	lagPeriods  = 5  // for which a reader's lag counts
-	idlePeriods = 15 // without a read or a new chunk, after which the cache is emptied
+	// lagPeriods is the number of periods for which a reader's lag counts.
+	lagPeriods = 5
+	// After idlePeriods without a read or a new chunk, the cache is emptied.
+	idlePeriods = 15
 )
 
 // sizing decides how many chunks a Cache uses. The Cache's lock guards what is not atomic.
 type sizing struct {
 	least int          // chunks that the ring may use without any reader
-	fixed bool         // readers do not count
+	fixed bool         // see IgnoreLag
 	fills atomic.Int64 // chunks filled so far
 	lag   atomic.Int64 // the most chunks that a read in this period was behind, plus 1; 0: there was no read
 
-	lags     [lagPeriods]int64 // of the earlier periods
+	lags     [lagPeriods]int64 // lag at the end of each recent period, newest first
 	lastFill int64             // fills at the end of the last period
-	idle     int               // periods
+	idle     int               // consecutive periods without a read or a new chunk
 }
 
 // read notes a read of the chunk with the given fill number. A lost update only delays the growth until the next read.
@@ -45,8 +47,11 @@ func (s *sizing) endPeriod() int {
 	lag, fills := s.lag.Swap(0), s.fills.Load()
 	copy(s.lags[1:], s.lags[:])
 	s.lags[0] = lag
-	if s.idle++; lag > 0 || fills != s.lastFill {
-		s.idle, s.lastFill = 0, fills
+
+	s.idle++
+	if lag > 0 || fills != s.lastFill {
+		s.idle = 0
+		s.lastFill = fills
 	}
 	if s.idle >= idlePeriods {
 		return 0
@@ -94,7 +99,9 @@ func (c *Cache) Trim(release func(mem []byte)) (inUse bool) {
 		if ch == c.cur {
 			c.cur = nil
 		}
-		c.mu.Unlock() // no one else can reach the chunk
+
+		// The chunk is in neither list, so its memory can be released without the lock.
+		c.mu.Unlock()
 		release(ch.mem)
 		c.mu.Lock()
 		c.spare = append(c.spare, ch)

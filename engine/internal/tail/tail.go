@@ -3,7 +3,7 @@
 // call.
 //
 // Anything that is not pinned may be evicted at any time. When the cache is full, the caller keeps its own buffer. The
-// cache does no I/O and does not allocate after New.
+// cache does no I/O, and storing a batch allocates nothing.
 //
 //	Cache   one memory region, divided into chunks that are filled in a ring; pinned chunks are skipped:
 //
@@ -36,15 +36,15 @@ import (
 type Cache struct {
 	mu     lock.Mutex // guards allocation
 	chunks []Chunk
-	ring   []*Chunk // those that take memory, in the order in which they were filled
-	spare  []*Chunk // the others
+	ring   []*Chunk // the chunks that take memory, in the order in which they were filled
+	spare  []*Chunk // the chunks that take no memory
 	cur    *Chunk   // being filled, or nil
 	used   int      // bytes used in that chunk
 	size   sizing
 
 	replacePages func(mem []byte) error // nil: nothing is lent
 	loanMu       lock.Mutex
-	onLoan       int // chunks
+	onLoan       int // number of chunks with an open loan
 
 	free   func() // frees the memory; nil once called
 	closed atomic.Bool
@@ -86,7 +86,8 @@ func New(mem []byte, chunkBytes int, free func()) *Cache {
 		c.spare = append(c.spare, ch)
 	}
 	slices.Reverse(c.spare)
-	c.ring, c.size.least = make([]*Chunk, 0, len(c.chunks)), len(c.chunks)
+	c.ring = make([]*Chunk, 0, len(c.chunks))
+	c.size.least = len(c.chunks)
 	return c
 }
 
@@ -109,10 +110,18 @@ func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.used = (c.used + align - 1) &^ (align - 1)
-	if c.closed.Load() || (c.cur == nil || c.used+n > len(c.cur.mem)) && !c.nextChunk() {
+	if c.closed.Load() {
 		return nil, nil
 	}
+	if c.cur == nil || c.used+n > len(c.cur.mem) {
+		ok := c.nextChunk()
+		if !ok {
+			return nil, nil
+		}
+	}
+
 	ch := c.cur
 	ch.pins.Add(1)
 	b := ch.mem[c.used:][:n:n]
@@ -142,13 +151,16 @@ func (c *Cache) nextChunk() bool {
 	if c.cur == nil {
 		return false
 	}
+
 	c.cur.fill.Store(c.size.fills.Add(1))
 	c.ring = append(c.ring, c.cur)
 	return true
 }
 
-// evict takes the oldest unpinned chunk out of the ring; nil if there is none. It increments the generation, which keeps
-// new readers out, and then checks for pins. A reader does the same in the opposite order. The caller holds mu.
+// evict takes the oldest unpinned chunk out of the ring, or returns nil if there is none. The caller holds mu.
+//
+// Readers pin without the lock. evict increments the generation and then checks for pins, while Ref.Pin adds a pin
+// and then checks the generation. So at least one of the two sees the other, and gives up (T2).
 func (c *Cache) evict() *Chunk {
 	for i, ch := range c.ring {
 		if ch.pins.Load() != 0 {
