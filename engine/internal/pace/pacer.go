@@ -27,10 +27,10 @@ const (
 	Upload                // reading segments for tiered storage
 	ZeroFill              // preparing commit-log files
 	Compaction
-	Scrub      // also reading for digests that nobody waits for
-	Digest     // reading for the other digests
+	Scrub      // also reading for background digests
+	Digest     // reading for digests that a caller waits for
 	Checkpoint // syncs and snapshots
-	Tasks      // their number
+	Tasks      // the number of tasks
 )
 
 func (t Task) String() string {
@@ -39,8 +39,10 @@ func (t Task) String() string {
 
 // Share adjusts a task's rate.
 type Share struct {
-	Factor float64 // scales it; 0 stops the task
-	Floor  float64 // bytes per second that it has at least before that
+	// Factor scales the rate. 0 stops the task.
+	Factor float64
+	// Floor is the lowest rate before that scaling, in bytes per second.
+	Floor float64
 }
 
 // Usual leaves a task's rate as it is, and Urgent lets the task run at full speed.
@@ -52,7 +54,7 @@ func (s Share) IsUrgent() bool { return math.IsInf(s.Factor, 1) }
 // Totals is what a Task has done since New.
 type Totals struct {
 	Bytes   int64
-	Urgent  int64         // of Bytes: not paced, because the task was urgent
+	Urgent  int64         // the part of Bytes that was not paced, because the task was urgent
 	Delayed time.Duration // sum of the sleeps
 }
 
@@ -61,8 +63,10 @@ type Pacer struct {
 	began   time.Time
 	share   func(Task) Share
 	stopped <-chan struct{}
-	turns   [Tasks]chan struct{} // holds a value while a goroutine sleeps for the task; the others queue in order
-	timers  [Tasks]*time.Timer   // each belongs to the goroutine whose turn it is
+	// Each channel of turns holds a value while one goroutine of that task waits for the schedule. The task's other
+	// goroutines queue on the channel in order. A task's timer belongs to the goroutine whose turn it is.
+	turns  [Tasks]chan struct{}
+	timers [Tasks]*time.Timer
 
 	mu       lock.Mutex
 	schedule schedule
@@ -82,9 +86,11 @@ func New(share func(Task) Share, stopped <-chan struct{}) *Pacer {
 
 // Appends describes the bytes of a group commit.
 type Appends struct {
-	Bytes    int64
-	Placed   int64 // of Bytes: on the disk already, so they need no write-back
-	Unsynced int64 // of Bytes: in logs that only checkpoints and seals sync
+	Bytes int64
+	// Placed is the part of Bytes that is on the disk already, and needs no write-back.
+	Placed int64
+	// Unsynced is the part of Bytes in logs that only checkpoints and seals sync.
+	Unsynced int64
 }
 
 // Appended adds what clients have appended to the load.
@@ -132,13 +138,17 @@ func (p *Pacer) Wait(t Task, n int64, canceled <-chan struct{}) bool {
 		if !p.takeTurn(t, part, canceled) {
 			return false
 		}
-		if n -= part; n == 0 {
+		n -= part
+		if n == 0 {
 			return true
 		}
 	}
 }
 
+// takeTurn waits for the task's turn, and then until the schedule admits n bytes. It returns false if the wait is
+// ended.
 func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
+	// A select chooses at random among its ready cases, so check for cancellation before competing for the turn.
 	select {
 	case <-p.stopped:
 		return false
@@ -146,6 +156,7 @@ func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
 		return false
 	default:
 	}
+
 	select {
 	case p.turns[t] <- struct{}{}:
 		defer func() { <-p.turns[t] }()
@@ -154,6 +165,8 @@ func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
 	case <-canceled:
 		return false
 	}
+
+	// Ask again after each sleep, because the load and the share may have changed.
 	for slept := time.Duration(0); ; {
 		wait := p.admit(t, n, p.share(t), slept)
 		if wait == 0 {
@@ -171,6 +184,7 @@ func (p *Pacer) takeTurn(t Task, n int64, canceled <-chan struct{}) bool {
 	}
 }
 
+// admit is schedule.admit under the lock. It also updates the task's totals.
 func (p *Pacer) admit(t Task, n int64, share Share, slept time.Duration) (wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,7 +10,7 @@ type schedule struct {
 	load     float64       // bytes appended per second, as of appended; a moving average
 	placed   float64       // the part of load that needs no write-back
 	unsynced float64       // the part of load that is Appends.Unsynced
-	lasting  float64       // the same, but averaged over burstWindow
+	lasting  float64       // like unsynced, but averaged over burstWindow
 	appended time.Duration // when the last append was noted
 	tasks    [Tasks]struct {
 		limit   int64         // bytes per second, as configured; 0: the rate follows the load
@@ -37,9 +37,10 @@ func (s *schedule) left(now, window time.Duration) float64 {
 
 func (s *schedule) loadAt(now time.Duration) float64 { return s.load * s.left(now, loadWindow) }
 
-// dirtyLoadAt returns the load that write-back follows. It follows unsynced logs slowly, so that the page cache absorbs their
-// bursts, for which write-back would take a quarter of the CPU. Beside a load of other logs it does not, because their
-// checkpoints and syncs would have to wait for the burst.
+// dirtyLoadAt returns the load that write-back follows. Write-back follows unsynced logs slowly, so that the page
+// cache absorbs their bursts. Writing such a burst at once would take a quarter of the CPU. But if other logs have a
+// load too, write-back follows the burst at once, because their checkpoints and syncs would otherwise have to wait
+// for it.
 func (s *schedule) dirtyLoadAt(now time.Duration) float64 {
 	left := s.left(now, loadWindow)
 	unsynced := s.lasting * s.left(now, burstWindow)
@@ -73,8 +74,9 @@ func (s *schedule) addBacklog(t Task, n int64, now time.Duration) {
 	x.backlog += n
 }
 
-// credit returns how much lost time a task may make up for. Idle time earns none, so it ends in no burst. Time with a
-// backlog does: on busy CPUs every piece starts late, and the task would otherwise fall further and further behind.
+// credit returns how much lost time a task may make up for. Idle time earns no credit, so that a task does not
+// resume with a burst. Time with a backlog does earn credit, because on busy CPUs every piece starts late, and the
+// task would otherwise fall further and further behind.
 func (s *schedule) credit(t Task, now time.Duration) time.Duration {
 	if x := &s.tasks[t]; x.backlog > 0 {
 		return min(max(now-x.since, slack), maxCredit)
@@ -97,7 +99,8 @@ func (s *schedule) admit(t Task, n int64, now time.Duration, share Share) (wait 
 	left := float64(n)/max(s.rate(t, now, share), 1)*float64(time.Second) - float64(now-x.last)
 	if left > float64(slack) {
 		longest := recheck
-		if x.limit > 0 { // neither the load nor the urgency matters
+		// A fixed limit depends on neither the load nor the urgency, so there is no reason to wake early.
+		if x.limit > 0 {
 			longest = time.Hour
 		}
 		return time.Duration(min(left, float64(longest)))

@@ -34,6 +34,7 @@ const (
 	slack = time.Millisecond
 	// maxCredit is the most lost time that a task with a backlog makes up for, so a stall is followed by a short burst only.
 	maxCredit = 10 * time.Millisecond
-	// recheck is the longest sleep, after which a new limit, a shortage or the end of the load takes effect.
+	// recheck is the longest sleep of a task without a limit. After it, a new limit, a shortage or the end of the
+	// load takes effect.
 	recheck = 100 * time.Millisecond
 )

@@ -43,11 +43,13 @@ func (c *commitQueue) writeAlone(write operation, r request) {
 		disk.Syscalls{}.Write(write.write)
 		return
 	}
+
 	r.async = true
 	c.push(write, r)
 	if c.unsent > 0 {
 		n, _ := c.q.submitRaw() // After an error, drain submits again.
-		c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
+		c.unsent -= n
+		c.inFlight += n
 	}
 	c.drain()
 }
@@ -63,13 +65,16 @@ func (c *commitQueue) ObserveFlush(began, ended time.Time) {
 
 // load tells whether the last window had frequent, fast flushes, and a processor to spare.
 type load struct {
-	light   bool
-	since   time.Time     // the start of the current window
-	cpu     time.Duration // of the process, until then
-	flushes int           // since then
-	waited  time.Duration // their total duration
+	light bool
+	// The current window began at since, when the process had used cpu of CPU time.
+	since time.Time
+	cpu   time.Duration
+	// flushes counts the flushes of the current window, and waited is their total duration.
+	flushes int
+	waited  time.Duration
 }
 
+// endWindow decides from the window that ends now whether the load is light, and begins the next window.
 func (l *load) endWindow(now time.Time, cpu time.Duration, processors int) {
 	elapsed, flushes := now.Sub(l.since), time.Duration(l.flushes)
 	frequent, fast := elapsed < flushes*rareWrites, l.waited < flushes*maxRawWait

@@ -79,33 +79,34 @@ type commitQueue struct {
 	done     [64]completion
 }
 
-// operation is a write or, if that is nil, a sync. It keeps the buffers referenced (U1).
+// operation is a write or, if write is nil, a sync. It keeps the buffers referenced (U1).
 type operation struct {
 	write *disk.WriteOp
 	sync  disk.File
 	vec   []syscall.Iovec
-	res   int32 // of the completion, -errno for an error
+	res   int32 // the completion's result, or -errno
 
-	unlinked bool // the sync may have overtaken its write, because a link holds only within one submission
+	// unlinked means that the sync may have overtaken its write, because a link holds only within one submission.
+	unlinked bool
 }
 
 // notRun is the result of an operation that the ring has not done.
 const notRun = -int32(syscall.ECANCELED)
 
-// again reports whether the operation was not done, or was interrupted.
-func (op *operation) again() bool {
+// mustRepeat reports whether the operation did not run, or was interrupted.
+func (op *operation) mustRepeat() bool {
 	return op.res == notRun || op.res == -int32(syscall.EINTR) || op.res == -int32(syscall.EAGAIN)
 }
 
 // failed reports whether the operation has returned an error.
-func (op *operation) failed() bool { return op.res < 0 && !op.again() }
+func (op *operation) failed() bool { return op.res < 0 && !op.mustRepeat() }
 
 // finishSync returns the result of a sync, after doing it by a system call if the ring has not.
 func (op *operation) finishSync() error {
 	switch {
 	case op.failed():
 		return op.sync.(*file).syncError(syscall.Errno(-op.res))
-	case op.again(), op.unlinked:
+	case op.mustRepeat(), op.unlinked:
 		return op.sync.Sync()
 	}
 	return nil
@@ -118,6 +119,7 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 		disk.Syscalls{}.Write(op)
 		return
 	}
+
 	at := len(c.vecs)
 	for _, b := range op.Bufs {
 		if len(b) > 0 {
@@ -126,12 +128,14 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 			c.vecs = append(c.vecs, v)
 		}
 	}
+
 	write, r := operation{write: op, vec: c.vecs[at:]}, request{fd: f.fd, vec: c.vecs[at:], off: op.Off}
 	if op.Durable && op.Extends {
 		c.writeAndSync(write, r)
 		return
 	}
-	if r.durable = op.Durable; r.durable && c.inFlight == 0 && !c.off {
+	r.durable = op.Durable
+	if r.durable && c.inFlight == 0 && !c.off {
 		c.writeAlone(write, r)
 		return
 	}
@@ -142,16 +146,22 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 // writeAndSync submits a write with a sync that the kernel starts when the write has completed. RWF_DSYNC is no
 // substitute: on ext4, some kernels do not sync the size of a file that a direct write has extended.
 func (c *commitQueue) writeAndSync(write operation, r request) {
+	// Both requests must fit into the ring together, or push would submit the write alone.
 	if c.inFlight+2 > commitEntries {
 		c.drain()
 	}
+
 	r.linked = true
 	c.push(write, r)
 	c.push(operation{sync: write.write.File}, request{fd: r.fd, off: r.off, length: write.write.Len()})
+
+	// Submit the pair in one call. If the kernel takes only the write, the link is broken, and finishSync repeats
+	// the sync. The error is ignored here, because the submit below gets it too if it lasts.
 	if c.unsent == 2 {
-		n, _ := c.q.submit() // submit below gets any lasting error too
+		n, _ := c.q.submit()
 		n = min(max(n, 0), 2)
-		c.unsent, c.inFlight = 2-n, c.inFlight+n
+		c.unsent = 2 - n
+		c.inFlight += n
 	}
 	c.ops[len(c.ops)-1].unlinked = c.unsent > 0
 	c.submit()
@@ -162,8 +172,10 @@ func (c *commitQueue) Wait() {
 	c.drain()
 	for i, op := range c.ops {
 		switch w := op.write; {
-		case w == nil: // the sync of the previous operation. Its failure is final, so it replaces any other result
-			if w = c.ops[i-1].write; w.Err == nil || op.failed() {
+		case w == nil:
+			// This is the sync of the previous write. A failed sync is final, so its error replaces any other result.
+			w = c.ops[i-1].write
+			if w.Err == nil || op.failed() {
 				w.Err = op.finishSync()
 			}
 		case int64(op.res) == w.Len():
@@ -171,6 +183,7 @@ func (c *commitQueue) Wait() {
 		case op.failed():
 			w.Err = &fs.PathError{Op: "writev", Path: w.File.(*file).name, Err: syscall.Errno(-op.res)}
 		default:
+			// The write was short or did not run.
 			disk.Syscalls{}.Write(w)
 		}
 	}
@@ -215,7 +228,8 @@ func (c *commitQueue) push(op operation, r request) {
 		c.locked = true
 		runtime.LockOSThread()
 	}
-	op.res, r.tag = notRun, uint64(len(c.ops))
+	op.res = notRun
+	r.tag = uint64(len(c.ops))
 	c.ops = append(c.ops, op)
 	switch {
 	case c.off:
@@ -228,7 +242,8 @@ func (c *commitQueue) push(op operation, r request) {
 
 func (c *commitQueue) submit() {
 	n, err := submitAll(c.q, c.unsent)
-	c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
+	c.unsent -= n
+	c.inFlight += n
 	if err != nil {
 		c.fail(err)
 	}
@@ -242,14 +257,18 @@ func (c *commitQueue) drain() {
 		for _, done := range c.done[:n] {
 			c.ops[done.tag].res = done.res
 		}
-		if c.inFlight -= n; n > 0 {
+		c.inFlight -= n
+		if n > 0 {
 			continue
 		}
-		if err := c.q.waitFor(c.inFlight); err != nil { // the kernel may still use the buffers, so poll until it has completed
+
+		// After a failed wait the kernel may still use the buffers, so poll until every request has completed.
+		if err := c.q.waitFor(c.inFlight); err != nil {
 			c.fail(fmt.Errorf("wait: %w", err))
 			time.Sleep(time.Millisecond)
 		}
 	}
+
 	if c.locked {
 		c.locked = false
 		runtime.UnlockOSThread()
@@ -261,5 +280,6 @@ func (c *commitQueue) fail(err error) {
 	if !c.off {
 		c.onFailure(fmt.Errorf("io_uring: %w", err))
 	}
-	c.off, c.unsent = true, 0
+	c.off = true
+	c.unsent = 0
 }

@@ -41,14 +41,16 @@
 // # Invariants
 //
 //	U1  A slot references its buffer and file from before the SQE is prepared until the completion is reaped.
-//	U2  user_data is a slot and a generation, which changes with every submission, so a completion is accepted once.
+//	U2  In the ring of FS, user_data is a slot and a generation, which changes with every submission, so a completion
+//	    is accepted once. In the other two rings it is an index, which is not reused while its request is in flight.
 //	U3  Requests in flight never exceed the slots or the SQ entries, so neither queue overflows.
 //	U4  Only completions carry results. A system call's result says only how many SQEs were consumed.
 //	U5  Every byte of an SQE is cleared before it is prepared, so no request inherits the flags of an earlier one.
 //	U6  A failed read is retried with File.ReadAt, whose result is returned. A failed write or sync is final
 //	    (disk.D3).
-//	U7  Nothing is submitted to a failed ring. Requests in flight are awaited, and all others use system calls. If
-//	    they never complete, the process exits, because the kernel could later write into reused memory.
+//	U7  Nothing is submitted to a failed ring. Requests in flight are awaited, because the kernel could otherwise write
+//	    into reused memory, and all others use system calls. If those of FS do not complete within drainTimeout, the
+//	    process exits. The committer's queue and the stream wait without a limit.
 //	U8  A descriptor is used only while its file is held; Close of the file waits for that.
 //	U9  A ring that writes holds the fence of the directory's lock, so that the next process waits for the writes that a
 //	    killed one has left in flight (disk.D5).

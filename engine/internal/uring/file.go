@@ -36,7 +36,7 @@ type file struct {
 	fd   int
 
 	mu     lock.Mutex
-	idle   sync.Cond // holds is 0
+	idle   sync.Cond // signaled when holds drops to 0
 	holds  int
 	closed bool
 }
@@ -87,7 +87,7 @@ func (f *file) SetModified(at time.Time) error { return disk.SetModified(f.File,
 // Shared implements disk.Sharer if the wrapped file does.
 func (f *file) Shared() bool { return disk.Shared(f.File) }
 
-// hold keeps the descriptor valid until release; false when the file is closed.
+// hold keeps the descriptor valid until release. It returns false if the file is closed.
 func (f *file) hold() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -101,7 +101,8 @@ func (f *file) hold() bool {
 func (f *file) release() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.holds--; f.holds == 0 {
+	f.holds--
+	if f.holds == 0 {
 		f.idle.Broadcast()
 	} else if f.holds < 0 {
 		panic(fmt.Sprintf("uring: %s released %d times too often", f.name, -f.holds))

@@ -33,7 +33,7 @@ type request struct {
 	vec     []syscall.Iovec
 	off     int64
 	length  int64
-	durable bool // of a write: RWF_DSYNC
+	durable bool // a write uses RWF_DSYNC
 	linked  bool // the next request runs after this one, and only if this one is complete
 	async   bool // a kernel worker runs it, so submitting cannot block
 	tag     uint64
@@ -47,9 +47,10 @@ type completion struct {
 
 // queue is the interface to a ring: the kernel's (ring.go), or an in-memory one in tests.
 type queue interface {
-	// push prepares a request; false when the submission queue is full. Under FS.mu.
+	// push prepares a request. It returns false if the submission queue is full. FS calls it with FS.mu held.
 	push(r request) bool
-	// submit submits the pushed requests in order, and returns how many the kernel consumed. Under FS.mu.
+	// submit submits the pushed requests in order, and returns how many the kernel consumed. FS calls it with FS.mu
+	// held.
 	submit() (int, error)
 	// wait parks the reaper until there is a completion, and may return early. Any error but errStopped, such as an
 	// expired deadline, is a failure of the ring.
@@ -68,7 +69,7 @@ type queue interface {
 	allowWorkers(n int)
 	// hold makes the kernel keep a descriptor's file open until the ring is closed and all its requests have completed.
 	hold(fd int) error
-	// reap takes completions. Only the reaper calls it.
+	// reap moves completions to c and returns their number. Only one goroutine calls it.
 	reap(c []completion) int
 	// deadline sets a deadline for wait. Any goroutine may call it.
 	deadline(t time.Time)
@@ -202,6 +203,9 @@ func (s *FS) SyncBatch(files []disk.File) error {
 	errs := make([]error, len(files))
 	runtime.LockOSThread() // U10
 	defer runtime.UnlockOSThread()
+
+	// The job counts the caller as well as its syncs. admit may release the lock, and the syncs that complete
+	// meanwhile must not end the job.
 	j := jobs.Get().(*job)
 	s.mu.Lock()
 	j.left = 1
@@ -215,6 +219,8 @@ func (s *FS) SyncBatch(files []disk.File) error {
 	}
 	s.finishSending(j)
 	jobs.Put(j)
+
+	// Sync the files that the ring has not handled with system calls.
 	for i := range files {
 		if errs[i] == errPlain {
 			errs[i] = files[i].Sync()
@@ -312,7 +318,8 @@ func (s *FS) fail(err error) {
 	if s.err != nil {
 		return
 	}
-	s.off, s.err = true, fmt.Errorf("io_uring: %w", err)
+	s.off = true
+	s.err = fmt.Errorf("io_uring: %w", err)
 	s.dropUnsent()
 	s.q.deadline(time.Now().Add(s.timeout))
 	if onFailure := s.onFailure; onFailure != nil {
@@ -349,7 +356,8 @@ func (s *FS) finish(tag uint64, how step) {
 	t.file.release()
 	j := t.job
 	s.slots.drop(tag)
-	if j.left--; j.left == 0 {
+	j.left--
+	if j.left == 0 {
 		j.done <- struct{}{}
 	}
 }
@@ -384,6 +392,7 @@ func (s *FS) waitFailed(err error) {
 	s.fail(fmt.Errorf("wait: %w", err))
 }
 
+// complete passes completions to their tasks, and resubmits the syncs that were interrupted.
 func (s *FS) complete(list []completion) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -403,6 +412,7 @@ func (s *FS) complete(list []completion) {
 		}
 	}
 	s.submit()
+
 	if full {
 		s.slotFree.Broadcast()
 	}

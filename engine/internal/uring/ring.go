@@ -112,11 +112,14 @@ func (r *ring) openPoll() error {
 	if errno != 0 {
 		return errno
 	}
-	if err := syscall.SetNonblock(int(fd), true); err != nil { // makes os.NewFile register it with the poller
+	// os.NewFile registers a descriptor with the poller only if it is non-blocking.
+	if err := syscall.SetNonblock(int(fd), true); err != nil {
 		return errors.Join(err, syscall.Close(int(fd)))
 	}
 	r.poll = os.NewFile(fd, "io_uring")
-	if err := r.poll.SetReadDeadline(time.Time{}); err != nil { // fails if the poller did not accept it
+
+	// Setting a deadline fails if the poller has not accepted the descriptor.
+	if err := r.poll.SetReadDeadline(time.Time{}); err != nil {
 		return errors.Join(err, r.poll.Close())
 	}
 	raw, err := r.poll.SyscallConn()

@@ -31,7 +31,9 @@ type stream struct {
 	off     bool // it accepts no more reads: closed or failed
 
 	// Owned by the thread.
-	slots    [streamEntries]streamRead // by tag; the references that U1 requires. 0 is the read of the pipe
+	// slots holds the reads in flight by tag, and so the references that U1 requires. Slot 0 is the read of the
+	// pipe.
+	slots    [streamEntries]streamRead
 	inFlight int
 	failed   bool
 	signal   [8]byte
@@ -47,16 +49,21 @@ type streamRead struct {
 func (s *FS) StartRead(op *disk.ReadOp, done func()) {
 	op.N, op.Err = 0, nil
 	r := streamRead{op: op, done: done}
-	if f, ok := op.File.(*file); ok && len(op.P) > 0 && len(op.P) <= maxRead && op.Off >= 0 && f.hold() {
+
+	// Whatever the stream cannot take, finish reads with a system call.
+	f, ok := op.File.(*file)
+	if ok && len(op.P) > 0 && len(op.P) <= maxRead && op.Off >= 0 && f.hold() {
 		r.file = f
-		if x := s.openStream(); x != nil && x.add(r) {
+		x := s.openStream()
+		queued := x != nil && x.add(r)
+		if queued {
 			return
 		}
 	}
 	r.finish()
 }
 
-// openStream returns the stream, which it starts on first use; nil if there is none.
+// openStream returns the stream, which it starts on first use. It returns nil if there is none.
 func (s *FS) openStream() *stream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +74,8 @@ func (s *FS) openStream() *stream {
 	if err == nil {
 		s.stream, err = newStream(q, s.failStream)
 	}
-	if err != nil && !disk.IsResourceExhausted(err) { // a shortage may pass
+	// Resource exhaustion may pass, so the next read tries again.
+	if err != nil && !disk.IsResourceExhausted(err) {
 		s.fail(err)
 	}
 	return s.stream
@@ -82,7 +90,10 @@ func (s *FS) failStream(err error) {
 // newStream takes over an empty queue of streamEntries.
 func newStream(q queue, onFailure func(error)) (*stream, error) {
 	x := &stream{q: q, onFailure: onFailure, exited: make(chan struct{})}
-	q.stop() // leaves the poller, which every completion would wake
+
+	// The stream waits in the kernel. Take its ring out of the runtime's poller, which every completion would wake.
+	q.stop()
+
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	if err := syscall.Pipe(x.pipe[:]); err != nil {
@@ -102,7 +113,8 @@ func (x *stream) add(r streamRead) bool {
 	if x.off {
 		return false
 	}
-	if x.pending = append(x.pending, r); x.asleep {
+	x.pending = append(x.pending, r)
+	if x.asleep {
 		x.asleep = false
 		_, _ = syscall.Write(x.pipe[1], []byte{0}) // the pipe is never full, so this neither blocks nor fails
 	}
@@ -119,13 +131,16 @@ func (x *stream) stop() {
 	}
 }
 
+// run is the stream's goroutine. A read of the pipe is in flight until stop, so the loop ends only after that.
 func (x *stream) run() {
-	runtime.LockOSThread() // the kernel delivers completions through the thread that has submitted
+	runtime.LockOSThread() // U10
 	defer runtime.UnlockOSThread()
 	defer close(x.exited)
+
 	var all [streamEntries]completion
 	for x.submit(); x.inFlight > 0; x.submit() {
-		if err := x.wait(); err != nil { // the kernel may still use the buffers, so poll until it has completed
+		// After a failed wait the kernel may still use the buffers, so poll until every read has completed.
+		if err := x.wait(); err != nil {
 			x.fail(fmt.Errorf("wait: %w", err))
 			time.Sleep(time.Millisecond)
 		}
@@ -136,6 +151,7 @@ func (x *stream) run() {
 			x.complete(c.tag, c.res)
 		}
 	}
+
 	x.q.exit()
 	_ = syscall.Close(x.pipe[0]) // read-only
 }
@@ -159,7 +175,8 @@ func (x *stream) submit() {
 				x.q.push(x.request(tag)) // there is an entry for each slot (U3)
 			}
 			var err error
-			if sent, err = submitAll(x.q, len(tags)); err != nil {
+			sent, err = submitAll(x.q, len(tags))
+			if err != nil {
 				x.fail(err)
 			}
 		}
@@ -177,12 +194,14 @@ func (x *stream) take(tags []uint64) []uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.slots[0].op == nil && !x.off {
-		x.slots[0], tags = streamRead{op: &disk.ReadOp{P: x.signal[:]}}, append(tags, 0)
+		x.slots[0] = streamRead{op: &disk.ReadOp{P: x.signal[:]}}
+		tags = append(tags, 0)
 	}
 	n := 0
 	for tag := 1; tag < streamEntries && n < len(x.pending); tag++ {
 		if x.slots[tag].op == nil {
-			x.slots[tag], tags = x.pending[n], append(tags, uint64(tag))
+			x.slots[tag] = x.pending[n]
+			tags = append(tags, uint64(tag))
 			n++
 		}
 	}

@@ -33,19 +33,23 @@ func (v *Volume) KeepBallast() {
 	if v.ballast.whole || size < minBallast {
 		return
 	}
-	if release, ok := v.TryClaim(size, Records); ok {
-		v.ballast.whole = v.openBallast(func(f disk.File) error { return f.Allocate(size) }) == nil
+	release, ok := v.TryClaim(size, Records)
+	if ok {
+		err := v.openBallast(func(f disk.File) error { return f.Allocate(size) })
+		v.ballast.whole = err == nil
 		release()
 	}
 }
 
-// WithBallast calls write, and if the disk is full, calls it again with the ballast released. It then takes back as much
-// as it can at once, before the other program does. write must not wait for another caller.
+// WithBallast calls write, and if the disk is full, calls it again with the ballast released. It then reallocates as
+// much of the ballast as it can at once, before another program takes the space. write must not wait for another
+// caller of WithBallast.
 func (v *Volume) WithBallast(write func() error) error {
 	err := write()
 	if !disk.IsFull(err) || disk.SyncFailed(err) || v.ballastSize() < minBallast {
 		return err
 	}
+
 	v.ballast.token <- struct{}{}
 	defer func() { <-v.ballast.token }()
 	v.ballast.whole = false
@@ -53,7 +57,9 @@ func (v *Volume) WithBallast(write func() error) error {
 		return err
 	}
 	err = write()
-	_ = v.openBallast(func(f disk.File) error { // KeepBallast restores the rest
+
+	// Try ever smaller sizes until one fits. KeepBallast restores the rest later.
+	_ = v.openBallast(func(f disk.File) error {
 		size := v.ballastSize()
 		for size >= minBallast && disk.IsFull(f.Allocate(size)) {
 			size -= size / 8

@@ -83,10 +83,13 @@ func (v *Volume) recordShortage(kind error, format string, args ...any) error {
 		v.shortages.mu.Lock()
 		fresh := x.Err == nil
 		if fresh {
-			x.Since, x.first = v.o.Now(), v.Elapsed()
+			x.Since = v.o.Now()
+			x.first = v.Elapsed()
 		}
-		x.Err, x.last = err, v.Elapsed()
+		x.Err = err
+		x.last = v.Elapsed()
 		v.shortages.mu.Unlock()
+
 		if fresh && kind == fault.ErrFull && v.o.Filled != nil {
 			v.o.Filled()
 		}
@@ -131,8 +134,10 @@ func (v *Volume) endShortages(now time.Duration) {
 		if was.Err == nil || !quiet || v.persists(k.err) {
 			continue
 		}
+
+		// The probe ran without the lock, so the shortage may have recurred meanwhile.
 		v.shortages.mu.Lock()
-		over := x.last == was.last // otherwise it has recurred meanwhile
+		over := x.last == was.last
 		if over {
 			*x = shortageState{}
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// Use is what disk space is taken for. Each use must leave a part of the reserve to those after it, so that clients
-// cannot take the space that it takes to free space:
+// Use is the purpose for which disk space is taken. Each use must leave a part of the reserve to the uses after it,
+// so that clients cannot take the space that the engine needs in order to free space:
 //
 //	Records ▶ reserve ─ Internal ▶ 1/2 ─ Reclaim ▶ 1/4 ─ Settings ▶ 1/8 ─ Metadata ▶ 1/16 ─ Checkpoint ▶ 0
 type Use int
@@ -19,7 +19,7 @@ const (
 	Internal              // logs that clients fill, but that should outlast a full disk, such as committed offsets
 	Reclaim               // compaction, and the rolls and seals that it and retention depend on
 	Settings              // metadata that clients add, such as ACLs and retention settings
-	Metadata              // the log that holds those, and records deletions
+	Metadata              // the log that stores those settings, and records deletions
 	Checkpoint            // checkpoints, and the empty segment that replaces all others; never refused
 )
 
@@ -32,15 +32,16 @@ func (v *Volume) floor(u Use) int64 {
 	return [...]int64{Records: r, Internal: r / 2, Reclaim: r / 4, Settings: r / 8, Metadata: r / 16, Checkpoint: 0}[u]
 }
 
-// claims counts the bytes of allocations, which the file system's free space shows only when they have ended.
+// claims counts the bytes of allocations in progress, which the file system's free space does not show yet.
 type claims struct {
-	mu           lock.Mutex
-	changed      sync.Cond // ended has grown
+	mu      lock.Mutex
+	changed sync.Cond // signaled when ended grows
+	// begun and ended are running totals of the bytes claimed and released.
 	begun, ended int64
 }
 
-// CheckSpace fails if n more bytes would leave less than the use must. Concurrent callers do not see each other, so it
-// suits small writes; large ones call Claim. Errors: ErrFull, those of Classify.
+// CheckSpace fails if n more bytes would leave less free space than the use must leave. Concurrent callers do not
+// see each other, so it suits small writes. Large ones call Claim. Errors: ErrFull, those of Classify.
 func (v *Volume) CheckSpace(n int64, u Use) error {
 	release, err := v.Claim(n, u)
 	if err == nil {
@@ -49,8 +50,8 @@ func (v *Volume) CheckSpace(n int64, u Use) error {
 	return err
 }
 
-// Claim is CheckSpace for an allocation. Others count its bytes as taken until the caller, having allocated them, calls
-// release. They may wait for that, so nothing slow may come between.
+// Claim is CheckSpace for an allocation. Other callers count its bytes as taken until the caller has allocated them
+// and calls release. They may wait for that call, so the caller must do nothing slow before it.
 func (v *Volume) Claim(n int64, u Use) (release func(), err error) {
 	release, free, err := v.claim(n, u)
 	switch {
@@ -71,15 +72,17 @@ func (v *Volume) TryClaim(n int64, u Use) (release func(), ok bool) {
 	return release, release != nil
 }
 
-// claim returns a nil release if the space is not there.
+// claim implements Claim and TryClaim. It returns a nil release if the free space does not suffice.
 func (v *Volume) claim(n int64, u Use) (release func(), free int64, err error) {
 	floor, c := v.floor(u), &v.claims
 	if floor == 0 {
 		return func() {}, 0, nil
 	}
 	for {
+		// Read the total before the free space. A claim that ends in between then counts twice, which is safe.
 		ended := c.endedSoFar()
-		if free, err = v.o.FS.Free(v.o.Dir); err != nil || free-n < floor {
+		free, err = v.o.FS.Free(v.o.Dir)
+		if err != nil || free-n < floor {
 			return nil, free, err
 		}
 		if c.begin(n, free-floor, ended) {
@@ -94,8 +97,9 @@ func (c *claims) endedSoFar() int64 {
 	return c.ended
 }
 
-// begin claims n of the available bytes, which were measured when the given total had ended. If they may not suffice
-// for the claims since, it waits until another measurement would tell more, and returns false.
+// begin claims n of the available bytes, and reports whether it did. The caller measured available when the total of
+// released bytes was ended, so every claim beyond that total may still reduce it. If the rest is too small, begin
+// waits until a claim has been released, and the caller must measure again.
 func (c *claims) begin(n, available, ended int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
