@@ -12,8 +12,8 @@
 //	    apart. A marker may also begin an epoch.
 //	I2  A batch with the same epoch and sequences as one of the last Window batches is a duplicate, and gets that
 //	    batch's offsets.
-//	I3  At most MaxProducers are tracked. Update never refuses one: MakeRoom evicts all but the MaxKept latest
-//	    writers. Expire removes idle producers (KIP-854).
+//	I3  At most MaxProducers are tracked. Update never refuses one: MakeRoom evicts all but MaxKept, and keeps the
+//	    busy producers and the latest writers. Expire removes idle producers (KIP-854).
 //	I4  A marker has no sequence: it can be fenced, but is never a duplicate or out of order, and does not change
 //	    its epoch's sequences. The same holds for a batch without sequences, such as the group coordinator's
 //	    transactional offsets.
@@ -60,7 +60,8 @@ type Table struct {
 	peak int   // peak size of the map since it was allocated, because maps do not shrink
 	now  stamp // 0 until SetTime
 
-	// recent is at least the number of producers that are busy or have written after recentAfter, unless that is 0.
+	// recent caches the result of Recent. If recentAfter is not 0, recent is an upper bound on the number of
+	// producers that are busy or have written after that time.
 	recent      int
 	recentAfter stamp
 
@@ -96,6 +97,7 @@ type stamp uint32
 
 func stampOf(ms int64) stamp { return stamp(min(max(ms/1000, 0), math.MaxUint32)) }
 
+// sent identifies one batch of a producer by its sequences and its base offset.
 type sent struct {
 	first, last batch.Sequence
 	base        batch.Offset
@@ -151,9 +153,12 @@ func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err err
 		return 0, false, nil
 	}
 	s := t.of[id]
+	// An unknown producer may start with any sequence, because its state may have been evicted (I1).
 	if s == nil {
 		return 0, false, nil
 	}
+
+	// Check the epoch. Only a data batch of the current epoch goes on to the sequence checks.
 	epoch, first := b.ProducerEpoch(), b.BaseSequence()
 	switch {
 	case epoch < s.epoch:
@@ -172,6 +177,8 @@ func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err err
 		}
 		return 0, false, nil
 	}
+
+	// A retry of one of the last Window batches gets that batch's offset (I2).
 	last := b.LastSequence()
 	if e := s.newest; e.first == first && e.last == last {
 		return e.base, true, nil
@@ -183,6 +190,8 @@ func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err err
 			}
 		}
 	}
+
+	// Any other batch must continue the sequence, if that is known.
 	if want := s.newest.last.Add(1); first != want && s.newest.first != anySequence {
 		return 0, false, fmt.Errorf("%w: producer %d epoch %d sends sequence %d, expected %d", ErrOutOfOrder, id, epoch, first, want)
 	}
@@ -196,9 +205,12 @@ func (t *Table) Update(h batch.Batch) {
 	if id == batch.NoProducerID {
 		return
 	}
-	if id.Foreign() && !h.Control() { // I7
+
+	// A mirrored batch shows that the producer has continued on another cluster (I7).
+	if id.Foreign() && !h.Control() {
 		t.drop(id.Original())
 	}
+
 	s := t.of[id]
 	if s == nil {
 		if t.of == nil {
@@ -210,19 +222,23 @@ func (t *Table) Update(h batch.Batch) {
 		t.of[id] = s
 		t.peak = max(t.peak, len(t.of))
 	}
+
 	if s.seen <= t.recentAfter {
 		t.recent++
 	}
 	if s.epoch != h.ProducerEpoch() {
 		*s = *newState(h)
 	}
-	if s.seen = t.now; s.seen == 0 {
+	s.seen = t.now
+	if s.seen == 0 {
 		s.seen = stampOf(h.MaxTimestamp())
 	}
+
+	// A marker records its coordinator (I5), and leaves the sequences as they are (I4).
 	if by, ended := coordinator(h); ended {
 		t.end(id, lastMarker{by, batch.MarkerNumber(h)})
 	}
-	if h.Control() || h.BaseSequence() == batch.NoSequence { // I4
+	if h.Control() || h.BaseSequence() == batch.NoSequence {
 		return
 	}
 	s.push(sent{first: h.BaseSequence(), last: h.LastSequence(), base: h.BaseOffset()})
@@ -264,6 +280,7 @@ func (t *Table) Ended(marker batch.Batch) bool {
 	return ends && by == last.by && number > 0 && number <= last.number
 }
 
+// end records the marker that ended a producer's transaction.
 func (t *Table) end(id batch.ProducerID, e lastMarker) {
 	if t.coordinators == nil {
 		t.coordinators = make(map[batch.ProducerID]lastMarker)
@@ -363,14 +380,15 @@ func (t *Table) MakeRoom(id batch.ProducerID, busy func(batch.ProducerID) bool) 
 	}
 }
 
-// Recent returns the number of producers that are busy or have written within a duration. Below enough it may return more,
-// and so it visits the producers at most once a second, and only if that many may be recent.
+// Recent returns the number of producers that are busy or have written within a duration. If the true number is
+// below enough, the result may be higher than it. That lets Recent use a cached upper bound. It recounts at most
+// once a second, and only if the bound has reached enough.
 func (t *Table) Recent(within time.Duration, enough int, busy func(batch.ProducerID) bool) int {
 	if len(t.of) < enough {
 		return len(t.of)
 	}
 	after := stamp(max(int64(t.now)-int64(within/time.Second), 1))
-	if t.recentAfter == 0 || t.recent >= enough && after != t.recentAfter {
+	if t.recentAfter == 0 || (t.recent >= enough && after != t.recentAfter) {
 		t.recent, t.recentAfter = 0, after
 		for id, s := range t.of {
 			if s.seen > after || busy(id) {
@@ -396,10 +414,14 @@ func (t *Table) Expire(after time.Duration, busy func(batch.ProducerID) bool) {
 			t.drop(id)
 		}
 	}
+
+	// Maps do not shrink, so copy the table once it has lost three quarters of its producers.
 	if len(t.of) < t.peak/4 {
 		of := make(map[batch.ProducerID]*state, len(t.of))
 		maps.Copy(of, t.of)
-		t.of, t.peak, t.coordinators = of, len(of), maps.Clone(t.coordinators)
+		t.of = of
+		t.peak = len(of)
+		t.coordinators = maps.Clone(t.coordinators)
 	}
 }
 
@@ -413,7 +435,8 @@ func (t *Table) Rollback(tail []batch.Batch, end batch.Offset) bool {
 		if s == nil || before[id] != nil { // expired since, or already handled
 			continue
 		}
-		if before[id] = s.until(end); before[id] == nil {
+		before[id] = s.until(end)
+		if before[id] == nil {
 			return false
 		}
 	}

@@ -102,10 +102,12 @@ func Parse(b []byte) (t Table, rest []byte, err error) {
 	return t, b, nil
 }
 
+// parseProducer decodes one producer, and adds it to the table.
 func (t *Table) parseProducer(b []byte) (rest []byte, err error) {
 	if len(b) < producerSize {
 		return nil, fmt.Errorf("%w: truncated producer entry", ErrSnapshot)
 	}
+
 	id, n, flags := batch.ProducerID(binary.LittleEndian.Uint64(b)), int(b[10]), b[11]
 	more := bits.OnesCount8(flags) * seenSize
 	s := &state{epoch: batch.ProducerEpoch(binary.LittleEndian.Uint16(b[8:])), newest: sent{batch.NoSequence, batch.NoSequence, 0}}
@@ -113,6 +115,7 @@ func (t *Table) parseProducer(b []byte) (rest []byte, err error) {
 	if n > Window || flags > timed|coordinated || len(b) < more+max(n*sentSize, markerSize) || t.of[id] != nil || id == batch.NoProducerID {
 		return nil, fmt.Errorf("%w: producer %d with %d batches in %d bytes", ErrSnapshot, id, n, len(b))
 	}
+
 	if flags&timed != 0 {
 		s.seen = stamp(binary.LittleEndian.Uint32(b))
 		b = b[seenSize:]
@@ -121,8 +124,10 @@ func (t *Table) parseProducer(b []byte) (rest []byte, err error) {
 		t.end(id, lastMarker{by: int32(binary.LittleEndian.Uint32(b))})
 		b = b[seenSize:]
 	}
+
 	if n == 0 {
-		if s.newest.base = batch.Offset(binary.LittleEndian.Uint64(b)); s.newest.base < 0 {
+		s.newest.base = batch.Offset(binary.LittleEndian.Uint64(b))
+		if s.newest.base < 0 {
 			s.newest.first, s.newest.base = anySequence, ^s.newest.base
 		}
 		b = b[markerSize:]

@@ -23,19 +23,23 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if p.Refusal != nil {
 		return p.Refusal
 	}
+
 	a := applier{Plan: p, aside: newAside(p), open: map[uint64]*replayWriter{}}
 	defer a.aside.close()
 	if err := a.prepare(); err != nil {
 		return err
 	}
+
+	// Add and copy data first. Nothing is removed from a log until the set-aside copies are durable.
 	err := a.replayFrames(ctx)
 	if err == nil {
 		err = a.setAside()
 	}
 	if err != nil {
-		a.aside.remove() // the originals remain, and the next start copies them again
+		a.aside.remove() // The originals remain, and the next start copies them again.
 		return err
 	}
+
 	for _, l := range p.Logs {
 		if l.Dir != "" && l.Verdict == Remove {
 			if err := a.remove(l); err != nil {
@@ -46,6 +50,8 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := eachLog(p.Logs, a.finishLog); err != nil {
 		return err
 	}
+
+	// The checkpoint comes last, so that the next start repeats the work after a crash (R4).
 	return a.writeCheckpoint()
 }
 
@@ -53,8 +59,10 @@ func (p *Plan) Apply(ctx context.Context) error {
 type applier struct {
 	*Plan
 	aside *aside
-	open  map[uint64]*replayWriter // for the segment that replay last wrote to, by log
-	dirty []*segment.Segment       // all that it wrote to
+	// open holds, by log ID, the writer of the segment that replay last wrote to.
+	open map[uint64]*replayWriter
+	// dirty holds every segment that replay has written to.
+	dirty []*segment.Segment
 }
 
 // prepare creates what a data directory needs, and deletes unfinished logs, because their IDs may be reused.
@@ -67,6 +75,7 @@ func (a *applier) prepare() error {
 			return err
 		}
 	}
+
 	if a.checkpoint == nil {
 		if err := logdir.SyncParents(a.o.FS, path.Clean(a.o.Dir)); err != nil {
 			return err
@@ -77,6 +86,7 @@ func (a *applier) prepare() error {
 	} else if err := a.alignCopy(); err != nil {
 		return err
 	}
+
 	if err := a.o.FS.MkdirAll(a.o.file(logdir.CommitDir)); err != nil {
 		return err
 	}
@@ -105,12 +115,16 @@ func (a *applier) replayFrames(ctx context.Context) error {
 	if a.Frames == 0 {
 		return nil
 	}
+
 	// Otherwise a power cut could leave batches in a segment that the commit log no longer has.
 	if err := commit.SyncFiles(a.o.FS, a.o.file(logdir.CommitDir)); err != nil {
 		return err
 	}
+
+	// The survey has found the end of the frames. Claiming a clean shutdown spares this pass the search beyond it,
+	// unless the pass needs that search to skip corrupt frames.
 	from, frames := *a.checkpoint, 0
-	from.Clean = from.Clean || len(a.Skipped) == 0 // the survey has found the end, so nothing after it needs a search
+	from.Clean = from.Clean || len(a.Skipped) == 0
 	read, err := a.o.replay(&from, func(at commit.LSN, entries []commit.Entry) error {
 		if at >= a.framesEnd {
 			return commit.ErrTorn
@@ -129,6 +143,7 @@ func (a *applier) replayFrames(ctx context.Context) error {
 	if err == nil && read.End != a.framesEnd {
 		err = fmt.Errorf("%w: it was readable up to LSN %d, and then only up to LSN %d; check the disk", commit.ErrCorrupt, a.framesEnd, read.End)
 	}
+
 	for _, l := range a.Logs {
 		if w := a.open[l.State.ID]; w != nil && err == nil {
 			err = w.flush()
@@ -137,6 +152,8 @@ func (a *applier) replayFrames(ctx context.Context) error {
 	return errors.Join(err, segment.SyncAll(a.o.FS, a.dirty))
 }
 
+// replayEntry writes an entry's batch to its segment, or sets it aside if the log cannot take it. A placed batch is
+// in its segment already.
 func (a *applier) replayEntry(at commit.LSN, e *commit.Entry) error {
 	l := a.byID[e.Log]
 	if e.Kind != commit.Append || e.Placed || l.Verdict == Remove || covered(&l.from, at, e.Batch.NextOffset()) {
@@ -146,6 +163,7 @@ func (a *applier) replayEntry(at commit.LSN, e *commit.Entry) error {
 		return a.aside.addBatch(l, e.Batch)
 	}
 	l.relocate(e)
+
 	w := a.open[e.Log]
 	if w == nil {
 		w = new(replayWriter)
@@ -159,7 +177,8 @@ func (a *applier) replayEntry(at commit.LSN, e *commit.Entry) error {
 		if err != nil {
 			return err
 		}
-		w.seg, a.dirty = seg, append(a.dirty, seg)
+		w.seg = seg
+		a.dirty = append(a.dirty, seg)
 	}
 	return w.write(e.Batch, e.Position)
 }
@@ -187,7 +206,7 @@ func unseal(dir logdir.Dir, base batch.Offset) error {
 	return dir.Unseal(base)
 }
 
-// setAside durably copies the bytes that recovery gives up without proof that they are worthless.
+// setAside durably copies the bytes that recovery is about to remove or skip, if they may hold acknowledged records.
 func (a *applier) setAside() error {
 	a.SetAside = map[string]string{}
 	for _, x := range a.Skipped {
@@ -197,14 +216,18 @@ func (a *applier) setAside() error {
 			return err
 		}
 	}
+
 	for _, l := range a.Logs {
 		if !l.copies(l.Facts) {
 			continue
 		}
 		a.SetAside[l.State.Name] = a.aside.dir(l.State.Name)
+
+		// Each copy is named like a segment, after its first offset. For the rest of the log's last segment that is
+		// the log's end, unless a later segment has that name.
 		endTaken := slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Segment == l.State.End && r.Hi > 0 })
 		for _, r := range l.Discard {
-			base := r.Segment // each copy is named like a segment, after its first offset
+			base := r.Segment
 			if r.Segment == l.State.Segment && !endTaken {
 				base = l.State.End
 			}
@@ -221,11 +244,14 @@ func (a *applier) finishLog(l *LogPlan) error {
 	if l.Dir == "" || l.Verdict == Remove {
 		return nil
 	}
+
 	dir, s := a.o.logDir(l.Dir), l.State
 	if err := rewrite(dir, l.unsynced); err != nil {
 		return err
 	}
-	if len(l.written) > 0 || len(l.unsynced) > 0 { // the names of new segments, before any later one is removed
+
+	// The names of new segments must be durable before endLog removes any later segment.
+	if len(l.written) > 0 || len(l.unsynced) > 0 {
 		if err := dir.Sync(); err != nil {
 			return err
 		}
@@ -233,6 +259,7 @@ func (a *applier) finishLog(l *LogPlan) error {
 	if l.Verdict == Offline {
 		return nil
 	}
+
 	for _, x := range l.shifts {
 		a.o.Logger.Warn("records were lost with a corrupt frame of the commit log", "log", s.Name, "first_offset", int64(x.lost),
 			"next_offset", int64(x.from))
@@ -245,6 +272,7 @@ func (a *applier) finishLog(l *LogPlan) error {
 		a.o.Logger.Log(context.Background(), level, "a segment of a compacted log has lost its seal, so nothing proves that it is complete",
 			"path", dir.File(u.Segment), "first_absent_offset", int64(u.Next), "next_segment", int64(u.End))
 	}
+
 	if l.Verdict == Adopt {
 		a.o.Logger.Warn("keeping intact batches that the commit log does not list; this is normal after a crash during a write",
 			"log", s.Name, "first_offset", int64(l.tail.known.End), "next_offset", int64(s.End), "case", l.Case)
@@ -255,23 +283,30 @@ func (a *applier) finishLog(l *LogPlan) error {
 // endLog removes what follows the end of a log.
 func (a *applier) endLog(l *LogPlan) error {
 	dir, s := a.o.logDir(l.Dir), l.State
-	for _, r := range slices.Backward(l.Discard) { // so that a crash leaves no gap, which would look like a lost segment
+
+	// Remove from the back, so that a crash leaves no gap, which would look like a lost segment.
+	for _, r := range slices.Backward(l.Discard) {
 		if err := a.discard(l, r); err != nil {
 			return err
 		}
 	}
-	if l.Facts.Sealed && l.Verdict == Salvaged { // the seal names a segment that the log has given up
+
+	// The seal of a salvaged log's last segment names a successor that the log no longer has.
+	if l.Facts.Sealed && l.Verdict == Salvaged {
 		if err := unseal(dir, l.tail.last); err != nil {
 			return err
 		}
 	}
-	if s.Segment > l.tail.last { // the log restarts in a new segment
+
+	// If the log's end lies beyond all its segments, the log restarts in a new one.
+	if s.Segment > l.tail.last {
 		seg, err := a.openSegment(l, s.Segment)
 		if err != nil {
 			return err
 		}
 		return errors.Join(seg.Release(), dir.Sync())
 	}
+
 	// A direct write may be in flight to the last segment, or to its empty successor.
 	ends := []Range{{Segment: s.Segment, Lo: s.Position}}
 	if l.tail.last > s.Segment {
@@ -284,6 +319,7 @@ func (a *applier) endLog(l *LogPlan) error {
 			}
 		}
 	}
+
 	if slices.ContainsFunc(l.Discard, func(r Range) bool { return r.Remove }) {
 		return dir.Sync()
 	}
@@ -354,7 +390,8 @@ func rewriteBatches(f disk.File, r Range) error {
 		} else if b == nil {
 			return fmt.Errorf("the batch at byte %d has changed during the recovery; start again", pos)
 		}
-		pos, read = pos+int64(len(b)), append(read, b...)
+		pos += int64(len(b))
+		read = append(read, b...)
 		if len(read) >= writeStep || pos == r.Hi {
 			if err := f.WriteVec([][]byte{read}, pos-int64(len(read))); err != nil {
 				return err
@@ -400,7 +437,10 @@ func (a *applier) writeCheckpoint() error {
 			c.Logs = append(c.Logs, l.State)
 		}
 	}
-	if len(c.Logs) < len(a.Logs) { // the directories must be gone before the frames that drop them
+
+	// The new checkpoint supersedes the frames that drop logs, so the removal of their directories must be durable
+	// first.
+	if len(c.Logs) < len(a.Logs) {
 		if err := a.o.FS.SyncDir(a.o.Dir); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ type aside struct {
 	o       *Options
 	began   time.Time
 	files   []disk.File
-	names   []string // of the files
+	names   []string // the paths of files
 	dirs    map[string]bool
 	batches map[*LogPlan]*copied
 }
@@ -46,7 +46,9 @@ func (a *aside) create(log, name string) (disk.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.files, a.names, a.dirs[dir] = append(a.files, f), append(a.names, path.Join(dir, name)), true
+	a.files = append(a.files, f)
+	a.names = append(a.names, path.Join(dir, name))
+	a.dirs[dir] = true
 	a.o.Logger.Warn("setting aside bytes that are not part of any log; `streambus cluster set-aside` says what becomes of them",
 		"path", path.Join(dir, name))
 	return f, nil

@@ -27,7 +27,8 @@ type evicter struct {
 
 func (e evicter) file(name string, from int64) error {
 	lost, err := disk.Evict(e.fs, name, from)
-	if lost { // at once, because the kernel reports it only once
+	// The kernel reports a lost write only once, so record at once that this was more than a kill (running.go).
+	if lost {
 		err = errors.Join(err, UnmarkRunning(e.fs, e.dir))
 	}
 	return err
@@ -36,7 +37,8 @@ func (e evicter) file(name string, from int64) error {
 // commitLog evicts the commit log, with the spares that it is going to reuse.
 func (e evicter) commitLog() error {
 	names, err := commit.Files(e.fs, path.Join(e.dir, logdir.CommitDir))
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, commit.ErrCorrupt) { // the reader reports that
+	// The pass that reads the commit log reports a missing directory or an invalid name.
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, commit.ErrCorrupt) {
 		return nil
 	} else if err != nil {
 		return err
@@ -52,7 +54,9 @@ func (e evicter) commitLog() error {
 // log evicts what follows the durable end of a log.
 func (e evicter) log(name string, durable commit.LogState) error {
 	dir, first := path.Join(e.dir, name), segment.Name(durable.Segment)
-	entries, err := e.fs.ReadDir(dir) // logdir.Dir.List would fail for a stray file, whose log still gets its frames
+
+	// logdir.Dir.List would fail on a stray file. Replay still writes to such a log, so it must be evicted too.
+	entries, err := e.fs.ReadDir(dir)
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ func (s *survey) readFrames(ctx context.Context) (err error) {
 	return err
 }
 
+// frame advances the logs past the entries of one frame.
 func (s *survey) frame(at commit.LSN, entries []commit.Entry) error {
 	if err := s.confirm(at, entries); err != nil {
 		s.placedTorn = errors.Is(err, commit.ErrTorn)
@@ -60,7 +61,7 @@ func (s *survey) frame(at commit.LSN, entries []commit.Entry) error {
 		l.State.Placing = l.State.Placing || e.Announce
 		switch {
 		case e.Kind == commit.Drop:
-			l.has(Dropped, "the log was dropped")
+			l.addDefect(Dropped, "the log was dropped")
 		case e.Kind == commit.Trim && at >= l.State.LSN: // otherwise the checkpoint already covers it
 			l.State.Start = max(l.State.Start, e.Offset)
 		case e.Kind == commit.Append && !covered(&l.State, at, e.Batch.NextOffset()):
@@ -87,6 +88,7 @@ func (s *survey) confirm(at commit.LSN, entries []commit.Entry) error {
 		if !e.Unconfirmed || l == nil || l.Dir == "" || l.unplayed || covered(&l.State, at, e.Batch.NextOffset()) {
 			continue
 		}
+
 		var b batch.Batch
 		err := withFile(s.o.logDir(l.Dir), e.Segment, func(f disk.File) error {
 			size, err := f.Size()
@@ -95,8 +97,10 @@ func (s *survey) confirm(at commit.LSN, entries []commit.Entry) error {
 			}
 			return err
 		})
+
 		switch {
-		case disk.IsUnreadable(err): // it may have been acknowledged; a read of its log reports the corruption
+		case disk.IsUnreadable(err):
+			// The batch may have been acknowledged, so the frame is kept. A read of its log reports the corruption.
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return err
 		case b == nil || !bytes.Equal(b[:batch.HeaderSize], e.Batch):
@@ -105,6 +109,8 @@ func (s *survey) confirm(at commit.LSN, entries []commit.Entry) error {
 			intact = append(intact, e)
 		}
 	}
+
+	// The frame counts. Its batches may not be durable yet, so Apply writes and syncs them again (R5).
 	for _, e := range intact {
 		l := s.byID[e.Log]
 		l.unsynced = append(l.unsynced, Range{Segment: e.Segment, Lo: e.Position, Hi: e.Position + e.Size()})
@@ -116,8 +122,11 @@ func (s *survey) confirm(at commit.LSN, entries []commit.Entry) error {
 // advances, so that a later start finds the log too short and keeps it offline.
 func (s *survey) batch(l *LogPlan, at commit.LSN, e commit.Entry) error {
 	x := &l.State
-	l.Facts.Frames, x.Truncating = true, false // an append waits until a truncation has removed its bytes
+	// An append waits until a truncation has removed its bytes, so a batch proves that the truncation has finished.
+	l.Facts.Frames = true
+	x.Truncating = false
 	l.relocate(&e)
+
 	if !l.unplayed && l.Dir != "" {
 		if s.o.Salvage.CommitLog && !continues(x, &e) {
 			if err := s.bridge(l, &e); err != nil {
@@ -137,13 +146,17 @@ func (s *survey) batch(l *LogPlan, at commit.LSN, e commit.Entry) error {
 			return nil
 		}
 	}
+
+	// The batch cannot be replayed. Remember where the replayable part of the log ends.
 	if !l.unplayed {
-		l.unplayed, l.tail.known = true, *x
+		l.unplayed = true
+		l.tail.known = *x
 	}
 	if e.Segment > x.Segment {
 		x.Segment, x.Position = e.Segment, 0
 	}
-	x.End, x.Position = e.Batch.NextOffset(), max(x.Position, e.Position)+e.Size()
+	x.End = e.Batch.NextOffset()
+	x.Position = max(x.Position, e.Position) + e.Size()
 	return nil
 }
 
@@ -152,10 +165,11 @@ func (s *survey) batch(l *LogPlan, at commit.LSN, e commit.Entry) error {
 func (s *survey) fits(l *LogPlan, at commit.LSN, e *commit.Entry) (bool, error) {
 	x := &l.State
 	if !continues(x, e) {
-		l.has(Discontinuous, "log %s ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d; restore the data directory from a backup, or delete the topic",
+		l.addDefect(Discontinuous, "log %s ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d; restore the data directory from a backup, or delete the topic",
 			x.Name, x.End, x.Position, x.Segment, at, e.Batch.BaseOffset(), e.Position, e.Segment)
 		return false, nil
 	}
+
 	size, err := s.size(l, e.Segment)
 	if err != nil {
 		return false, err
@@ -168,6 +182,7 @@ func (s *survey) fits(l *LogPlan, at commit.LSN, e *commit.Entry) (bool, error) 
 		s.tooShort(l, e.Segment, size, need)
 		return false, nil
 	}
+
 	if !e.Placed {
 		l.sizes[e.Segment] = max(size, end)
 		if !slices.Contains(l.written, e.Segment) {
@@ -197,7 +212,9 @@ func advance(s *commit.LogState, base batch.Offset, position int64, h batch.Batc
 		}
 		s.Segment, s.Prefix = base, 0
 	}
-	s.End, s.Position, s.Prefix = h.NextOffset(), position, h.PrefixSum(s.Prefix)
+	s.End = h.NextOffset()
+	s.Position = position
+	s.Prefix = h.PrefixSum(s.Prefix)
 }
 
 // shift says that offsets [lost, from) were lost with a frame, so the later batches of a segment move towards its start.
@@ -224,11 +241,15 @@ func (s *survey) bridge(l *LogPlan, e *commit.Entry) error {
 	if err != nil {
 		return err
 	}
-	*x, l.unsynced = t.state, append(l.unsynced, t.batches...)
+	*x = t.state
+	l.unsynced = append(l.unsynced, t.batches...)
 	l.replayTo = x.End
 	if continues(x, e) || base <= x.End || !s.o.Salvage.Gaps || x.Unlogged || e.Placed {
 		return nil
 	}
+
+	// The segments lack some batches, so the log gets an offset gap, and later batches move up to close the gap in
+	// bytes.
 	gap := shift{lost: x.End, from: base, segment: e.Segment, bytes: e.Position - x.Position}
 	if e.Segment != x.Segment {
 		for _, r := range t.rest {
@@ -236,10 +257,12 @@ func (s *survey) bridge(l *LogPlan, e *commit.Entry) error {
 				l.Discard = append(l.Discard, r)
 			}
 		}
-		gap.bytes, x.End = e.Position, e.Segment
+		gap.bytes = e.Position
+		x.End = e.Segment
 	}
-	l.shifts, x.Compacted = append(l.shifts, gap), true
-	l.has(Discontinuous, "offsets [%d, %d) of log %s are lost", gap.lost, gap.from, x.Name)
+	l.shifts = append(l.shifts, gap)
+	x.Compacted = true
+	l.addDefect(Discontinuous, "offsets [%d, %d) of log %s are lost", gap.lost, gap.from, x.Name)
 	e.Position -= gap.bytes
 	return nil
 }

@@ -18,7 +18,7 @@ type Plan struct {
 	Refusal error            // why the engine does not start; nothing else is valid then
 	Logs    []*LogPlan       // by ID
 	Ignored map[string]error // directories that belong to no log, and why
-	Remains []logdir.Dir     // of dropped logs, which the engine deletes in the background; Apply adds to them
+	Remains []logdir.Dir     // directories of dropped logs, which the engine deletes in the background; Apply adds to them
 
 	// SetAside has the directories to which Apply has copied the ends of logs, by the logs' names.
 	SetAside map[string]string
@@ -49,19 +49,29 @@ type LogPlan struct {
 
 	Unverified []Unverified // in order
 
-	from         commit.LogState // in the checkpoint
-	listed       bool            // the checkpoint has the log
-	defect       error           // describes Facts.Defect
-	notEvicted   error           // why the page cache of its segments cannot be trusted
-	unidentified bool            // only its name links Dir to the log
-	replayTo     batch.Offset    // the frames' batches below it go to the segments
-	unplayed     bool            // the frames have batches above replayTo, which are set aside
-	shifts       []shift
-	tail         tail
-	sizes        map[batch.Offset]int64 // of the segments as replay leaves them; only those that the survey has needed
-	written      []batch.Offset         // the segments that replay writes to
-	rolled       []Range                // the batches of each segment that the frames leave for the next one
-	unsynced     []Range                // bytes that the log keeps, but that may be only in the page cache
+	// from is the log's state in the checkpoint, and listed says whether the checkpoint has the log.
+	from   commit.LogState
+	listed bool
+	// defect describes Facts.Defect.
+	defect error
+	// notEvicted is the reason why the page cache of the log's segments cannot be trusted, or nil.
+	notEvicted error
+	// unidentified means that only its name links Dir to the log.
+	unidentified bool
+	// Replay writes the frames' batches below replayTo to the segments. unplayed means that the frames have later
+	// batches too, which are set aside.
+	replayTo batch.Offset
+	unplayed bool
+	shifts   []shift
+	tail     tail
+	// sizes caches the sizes of segments as replay will leave them.
+	sizes map[batch.Offset]int64
+	// written lists the segments that replay writes to.
+	written []batch.Offset
+	// rolled holds the final range of each segment that the frames show to have rolled.
+	rolled []Range
+	// unsynced holds bytes that the log keeps, but that may be only in the page cache.
+	unsynced []Range
 }
 
 // Range is the bytes [Lo, Hi) of a segment.
@@ -138,20 +148,26 @@ func (p *Plan) NeedsSalvage() bool {
 func (s *survey) decide() {
 	if s.defect != NoDefect {
 		s.refused = Decide(Facts{Defect: s.defect})
-		s.Refusal, s.Logs = s.explain(s.refused, s.why, ""), nil
+		s.Refusal = s.explain(s.refused, s.why, "")
+		s.Logs = nil
 		clear(s.byID)
 		return
 	}
-	unlisted := false // a log has placed batches whose frame may have been flushed, with records of other logs
+
+	// unlisted means that a log has placed batches without a frame. That frame may have been flushed and then lost,
+	// together with records of other logs.
+	unlisted := false
 	for _, l := range s.Logs {
 		l.Facts.Marked = s.Marked
 		l.Rule = Decide(l.Facts)
 		unlisted = unlisted || (l.Verdict == Adopt && !s.Marked)
-		s.settle(l)
+		s.applyVerdict(l)
 		// A frame below a log's LSN counts as covered, so even after a loss no new frame may get such an LSN.
 		s.End = max(s.End, commit.LSN(disk.PageUp(int64(l.State.LSN))))
 	}
 	s.End = max(s.End, firstLSN)
+
+	// A log is suspect if it may have lost acknowledged records. Lost frames make every log suspect.
 	framesLost := s.o.Salvage.CommitLog || (s.NeedsSalvage() && !s.Clean) || (s.Torn && !s.killExplainsTear()) ||
 		(unlisted && !s.Killed)
 	for _, l := range s.Logs {
@@ -169,8 +185,8 @@ func (s *survey) killExplainsTear() bool {
 	return s.Killed && (s.placedTorn || s.TornBytes > disk.PageSize)
 }
 
-// settle derives a log's new state, and the bytes to discard, from its verdict.
-func (s *survey) settle(l *LogPlan) {
+// applyVerdict derives a log's new state, and the bytes to discard, from its verdict. It changes only the plan.
+func (s *survey) applyVerdict(l *LogPlan) {
 	switch {
 	case l.Verdict == Remove:
 		if l.unidentified { // the directory may belong to a newer log of that name
@@ -184,24 +200,34 @@ func (s *survey) settle(l *LogPlan) {
 	case l.Verdict == Offline:
 		// A later reboot must not turn the damage into a torn tail.
 		l.State.Held = l.State.Held || (s.Killed && l.remedy == giveUp)
-		l.Discard, l.Err = nil, s.explain(l.Rule, l.finding(), l.State.Name)
+		l.Discard = nil
+		l.Err = s.explain(l.Rule, l.finding(), l.State.Name)
 		return
 	}
+
 	if l.adopts {
-		l.State, l.unsynced = l.tail.state, append(l.unsynced, l.tail.batches...)
+		l.State = l.tail.state
+		l.unsynced = append(l.unsynced, l.tail.batches...)
 		l.Discard = append(l.Discard, l.tail.rest...)
 	} else {
 		l.Discard = append(l.Discard, l.tail.all...)
 	}
-	if x := &l.State; x.End < x.Start { // a trim is logged, but this unlogged log lost the records up to it
-		x.End, x.Segment, x.Position, x.Prefix = x.Start, x.Start, 0, 0
+
+	// The commit log has a trim, but this unlogged log has lost the records up to it. It restarts empty at its
+	// start.
+	if x := &l.State; x.End < x.Start {
+		x.End, x.Segment = x.Start, x.Start
+		x.Position, x.Prefix = 0, 0
 	}
-	// The engine may shut down before it opens the log and seals these. The next start would then take them for damaged.
+
+	// List the unverified segments as awaiting their seals. The engine may shut down before it opens the log and
+	// seals them, and the next start would then take them for damaged.
 	for _, u := range l.Unverified {
 		if !u.Damaged {
 			l.State.Rolled = append(slices.Clip(l.State.Rolled), commit.Chain{Base: u.Segment})
 		}
 	}
+
 	l.State.Cleaned = min(l.State.Cleaned, l.State.End)
 	l.State.Truncating, l.State.Placing, l.State.Held = false, false, false
 }

@@ -17,13 +17,14 @@ import (
 
 // RebuildCheckpoint replaces a missing or corrupt checkpoint with its copy, which loses nothing. Without a usable copy it derives
 // one from the segments and the commit log, and the steps name each log that may have regained deleted records. It first passes
-// their names to confirm, unless that is nil, and leaves the checkpoint as it is after an error.
+// their names to confirm, unless that is nil. If confirm fails, the checkpoint stays as it is.
 func RebuildCheckpoint(fsys disk.FS, dir string, confirm func(logs []string) error) ([]RepairStep, error) {
 	name := path.Join(dir, logdir.CheckpointFile)
 	intact, why := CheckpointIntact(fsys, dir)
 	if intact {
 		return nil, fmt.Errorf("%s is intact; refusing to rebuild it", name)
 	}
+
 	c, err := usableCopy(fsys, dir)
 	if err != nil {
 		return nil, err
@@ -36,7 +37,8 @@ func RebuildCheckpoint(fsys disk.FS, dir string, confirm func(logs []string) err
 		steps[0].Why = "rebuilt from the logs: " + why.Error()
 		var logs []string
 		for _, s := range unknownStarts(dir, c) {
-			steps, logs = append(steps, s), append(logs, s.To)
+			steps = append(steps, s)
+			logs = append(logs, s.To)
 		}
 		if confirm != nil {
 			if err := confirm(logs); err != nil {
@@ -44,6 +46,8 @@ func RebuildCheckpoint(fsys disk.FS, dir string, confirm func(logs []string) err
 			}
 		}
 	}
+
+	// The corrupt checkpoint is kept under another name.
 	if err := fsys.Rename(name, name+logdir.DamagedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -89,6 +93,7 @@ func scanCheckpoint(fsys disk.FS, dir string) (*commit.Checkpoint, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -108,12 +113,14 @@ func scanCheckpoint(fsys disk.FS, dir string) (*commit.Checkpoint, error) {
 			return nil, fmt.Errorf("%w: directories %s and %s claim the same log ID; move the copy out of %s", fault.ErrCorrupt, other, x.Name, dir)
 		}
 		names[id] = x.Name
+
 		s, err := scanLogState(fsys, dir, x.Name)
 		if err != nil {
 			return nil, err
 		}
 		s.ID = id
-		c.Logs, c.NextLog = append(c.Logs, s), max(c.NextLog, id+1)
+		c.Logs = append(c.Logs, s)
+		c.NextLog = max(c.NextLog, id+1)
 	}
 	return c, nil
 }
@@ -130,6 +137,7 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 	if err != nil || len(bases) == 0 {
 		return commit.LogState{Name: name}, err
 	}
+
 	// The engine seals segments in order, so all up to the last sealed one are complete and synced.
 	first := len(bases) - 1
 	for first > 0 && !files.HasSeal(bases[first-1]) {
@@ -143,6 +151,7 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 	if err := (evicter{fsys, dir}).log(name, s); err != nil {
 		return s, err
 	}
+
 	whole := true
 	for _, base := range bases[first:] {
 		size, err := f.Size(base)
@@ -157,12 +166,14 @@ func scanLogState(fsys disk.FS, dir, name string) (s commit.LogState, err error)
 		if compacted := whole && s.End < base && base <= record.Compacted; base != s.End && !compacted {
 			break
 		}
+
 		intact, t := Range{Segment: base}, tail{state: s}
 		err = withFile(f, base, func(file disk.File) (err error) {
 			intact.Hi, err = t.scan(file, Range{Segment: base, Hi: size}, math.MaxInt64)
 			return err
 		})
-		s, whole = t.state, intact.Hi == size
+		s = t.state
+		whole = intact.Hi == size
 		if err == nil {
 			err = rewrite(f, []Range{intact})
 		}

@@ -12,8 +12,10 @@
 // # Invariants
 //
 //	R1  Survey changes no stored data, and Apply decides nothing.
-//	R2  A refused start changes no file. An offline log keeps every byte, and its end offset.
-//	R3  Apply removes only the bytes in LogPlan.Discard and the directories of dropped logs, and logs each removal.
+//	R2  A refused start changes no stored data; at most it removes the running marker (evict.go). An offline log keeps
+//	    every byte, and its end offset.
+//	R3  Apply removes no records except the bytes in LogPlan.Discard and the directories of dropped logs, and logs each
+//	    such removal. It also deletes unfinished logs, and the seals of segments that it changes.
 //	R4  A crash during Apply loses nothing: the checkpoint comes last, so the next start repeats the work.
 //	R5  Everything below a log's recovered end is durable before that checkpoint.
 //	R6  Nothing that an earlier process may have left only in the page cache is read or rewritten there (evict.go).

@@ -28,6 +28,8 @@ func RepairDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err err
 	if err != nil {
 		return nil, err
 	}
+
+	// Read the ID that each directory claims.
 	dirErrs, ids := map[string]error{}, map[uint64][]string{}
 	for _, e := range entries {
 		if !e.Dir || logdir.CheckName(e.Name) != nil {
@@ -39,6 +41,9 @@ func RepairDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err err
 			ids[id] = append(ids[id], e.Name)
 		}
 	}
+
+	// Repair a log only if the evidence is unambiguous. Either its directory has a corrupt log.meta and no other
+	// claims its ID, or its directory is missing and exactly one other claims its ID.
 	for _, s := range c.Logs {
 		why, exists := dirErrs[s.Name]
 		var x RepairStep
@@ -54,6 +59,7 @@ func RepairDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err err
 		default:
 			continue
 		}
+
 		if !dry {
 			if err := do(); err != nil {
 				return steps, fmt.Errorf("repair %s: %w", x.Path, err)

@@ -10,7 +10,7 @@ import (
 type replayWriter struct {
 	seg  *segment.Segment
 	held []byte
-	pos  int64 // of held
+	pos  int64 // position of held in the segment
 }
 
 func (w *replayWriter) write(b []byte, pos int64) error {
@@ -24,7 +24,9 @@ func (w *replayWriter) write(b []byte, pos int64) error {
 		if err := w.seg.Write([][]byte{w.held, b[:boundary-pos]}, w.pos); err != nil {
 			return err
 		}
-		b, w.held, w.pos = b[boundary-pos:], w.held[:0], boundary
+		b = b[boundary-pos:]
+		w.held = w.held[:0]
+		w.pos = boundary
 	}
 	w.held = append(w.held, b...)
 	return nil

@@ -17,11 +17,14 @@ import (
 // survey gathers the facts for a Plan. It only reads (R1).
 type survey struct {
 	*Plan
-	defect     Defect // of the whole directory
-	why        error  // describes it
-	placedTorn bool   // the last frame is intact, but a batch that it places is not
+	// defect is a defect of the whole directory, and why describes it.
+	defect Defect
+	why    error
+	// placedTorn means that the last frame is intact, but a batch that it places is not.
+	placedTorn bool
 }
 
+// run gathers the facts. It stops at the first defect of the whole directory, because that refuses the start.
 func (s *survey) run(ctx context.Context) error {
 	found, err := s.findDirs()
 	if err == nil {
@@ -34,12 +37,16 @@ func (s *survey) run(ctx context.Context) error {
 	if s.defect != NoDefect || s.checkpoint == nil {
 		return nil
 	}
+
+	// Evict before anything is read, so that the frames and segments come from the disk (R6).
 	if err := s.evict(); err != nil {
 		return err
 	}
 	if err := s.readFrames(ctx); err != nil || s.defect != NoDefect {
 		return err
 	}
+
+	// Compare the end of each log with its files.
 	s.Killed = !s.Clean && wasKilled(s.o.FS, s.o.Dir)
 	s.Logs = slices.SortedFunc(maps.Values(s.byID), func(a, b *LogPlan) int { return cmp.Compare(a.State.ID, b.State.ID) })
 	for _, l := range s.Logs {
@@ -68,8 +75,8 @@ func (s *survey) log(id uint64) *LogPlan {
 	return s.byID[id]
 }
 
-// has records a defect, unless the log has one that the Table ranks higher.
-func (l *LogPlan) has(d Defect, format string, args ...any) {
+// addDefect records a defect, unless the log has one that the Table ranks higher.
+func (l *LogPlan) addDefect(d Defect, format string, args ...any) {
 	if l.Facts.Defect == NoDefect || d < l.Facts.Defect {
 		l.Facts.Defect, l.defect = d, fmt.Errorf(format, args...)
 	}
@@ -81,11 +88,13 @@ type claims struct {
 	unidentified map[string]error    // directories without a readable ID, and the reason
 }
 
+// findDirs classifies the entries of the data directory, and reads the ID that each log directory claims.
 func (s *survey) findDirs() (*claims, error) {
 	entries, err := s.o.FS.ReadDir(s.o.Dir)
 	if err != nil {
 		return nil, err
 	}
+
 	found := &claims{ids: map[uint64][]string{}, unidentified: map[string]error{}}
 	for _, e := range entries {
 		f := s.o.logDir(e.Name)
@@ -93,6 +102,7 @@ func (s *survey) findDirs() (*claims, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		switch kind {
 		case logdir.NoLog:
 		case logdir.Dropped:
@@ -117,6 +127,7 @@ func (s *survey) findDirs() (*claims, error) {
 func (s *survey) readCheckpoint(logs int) error {
 	name := s.o.file(logdir.CheckpointFile + s.o.suffix)
 	c, err := commit.ReadCheckpoint(s.o.FS, name)
+
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		files, err := s.o.FS.ReadDir(s.o.file(logdir.CommitDir))
@@ -132,10 +143,14 @@ func (s *survey) readCheckpoint(logs int) error {
 	case err != nil:
 		return err
 	default:
-		s.checkpoint, s.Clean, s.NextLog = c, c.Clean, c.NextLog
+		s.checkpoint = c
+		s.Clean = c.Clean
+		s.NextLog = c.NextLog
 		for _, state := range c.Logs {
 			l := s.log(state.ID)
-			l.State, l.from, l.listed, l.replayTo = state, state, true, state.End
+			l.State, l.from = state, state
+			l.listed = true
+			l.replayTo = state.End
 		}
 	}
 	return nil
@@ -144,6 +159,8 @@ func (s *survey) readCheckpoint(logs int) error {
 // assign matches the directories to the checkpoint's names and IDs. A log whose directory is renamed, linked or has no
 // valid log.meta is offline but gets its frames, so that it is complete after the repair.
 func (s *survey) assign(c *claims) {
+	// A log gets the directory that has both its ID and its name. The checkpoint has no name for a newer log, so
+	// that takes the only directory with its ID.
 	for id, names := range c.ids {
 		l := s.log(id)
 		switch {
@@ -161,21 +178,23 @@ func (s *survey) assign(c *claims) {
 		}
 	}
 	maps.Copy(s.Ignored, c.unidentified)
+
+	// For each log that is left, look for a directory that only its name or only its ID identifies.
 	for id, l := range s.byID {
 		switch why, names := c.unidentified[l.State.Name], c.ids[id]; {
 		case l.Dir != "":
 		case why != nil:
 			l.Dir = l.State.Name
 			delete(s.Ignored, l.Dir)
-			l.has(NoDirectory, "%w; run `streambus log repair %s` to rebuild it, or delete the topic", why, s.o.Dir)
+			l.addDefect(NoDirectory, "%w; run `streambus log repair %s` to rebuild it, or delete the topic", why, s.o.Dir)
 			l.unidentified = true
 		case len(names) == 1:
 			l.Dir = names[0]
-			l.has(NoDirectory, "directory %s was renamed to %s; run `streambus log repair %s` to restore its name",
+			l.addDefect(NoDirectory, "directory %s was renamed to %s; run `streambus log repair %s` to restore its name",
 				s.o.file(l.State.Name), l.Dir, s.o.Dir)
 		case s.isLinked(l):
 			l.Dir = l.State.Name
-			l.has(NoDirectory, "%s is a symbolic link, but all logs must be on the file system of the data directory; replace the link with the directory",
+			l.addDefect(NoDirectory, "%s is a symbolic link, but all logs must be on the file system of the data directory; replace the link with the directory",
 				s.o.file(l.Dir))
 		}
 	}
@@ -193,12 +212,12 @@ func (s *survey) lacksDirectory(l *LogPlan) {
 	replaces := func(x *LogPlan) bool { return x.State.ID > l.State.ID && x.Dir != "" && x.Dir == l.State.Name }
 	switch {
 	case s.o.Salvage.CommitLog && slices.ContainsFunc(s.Logs, replaces): // its drop was in a lost frame
-		l.has(Dropped, "a newer log has its name")
+		l.addDefect(Dropped, "a newer log has its name")
 	case l.State.Name == "": // the commit log has its records, but not its name
-		l.has(NoDirectory, "the directory of log %d is missing, with the records below offset %d; restore it from a backup while the broker is stopped, or delete the topic",
+		l.addDefect(NoDirectory, "the directory of log %d is missing, with the records below offset %d; restore it from a backup while the broker is stopped, or delete the topic",
 			l.State.ID, l.State.End)
 	default:
-		l.has(NoDirectory, "directory %s is missing, with the records below offset %d; restore it from a backup while the broker is stopped, delete the topic, or continue without those records: `streambus log repair --give-up %s %s`",
+		l.addDefect(NoDirectory, "directory %s is missing, with the records below offset %d; restore it from a backup while the broker is stopped, delete the topic, or continue without those records: `streambus log repair --give-up %s %s`",
 			s.o.file(l.State.Name), l.State.End, l.State.Name, s.o.Dir)
 	}
 }

@@ -21,8 +21,8 @@ type tail struct {
 	known   commit.LogState // the log up to that end
 	state   commit.LogState // the log with the intact batches that follow
 	all     []Range         // everything after the known end
-	batches []Range         // of that, the intact batches
-	rest    []Range         // and what follows them
+	batches []Range         // the intact batches at the start of all
+	rest    []Range         // what follows those batches
 	kind    Rest
 	nonzero bool         // the rest holds more than zeros
 	gaps    bool         // the batches skip offsets
@@ -36,7 +36,8 @@ func (t *tail) lastName() string { return segment.Name(t.last) }
 // readEnd compares a log's files with the end that the checkpoint and the frames give it. Files that cannot be read
 // concern only this log.
 func (s *survey) readEnd(l *LogPlan) error {
-	if l.notEvicted != nil && len(l.written) > 0 && l.Facts.Defect != Dropped { // replay could lose those batches
+	// Replay would write through a page cache that may lose those batches again (evict.go), so the start must fail.
+	if l.notEvicted != nil && len(l.written) > 0 && l.Facts.Defect != Dropped {
 		return l.notEvicted
 	}
 	if d := l.Facts.Defect; d != NoDefect && d < Unknown {
@@ -47,12 +48,13 @@ func (s *survey) readEnd(l *LogPlan) error {
 		err = s.readFiles(l)
 	}
 	if errors.Is(err, fault.ErrCorrupt) || errors.Is(err, fs.ErrPermission) || disk.IsUnreadable(err) {
-		l.has(MissingBytes, "%w", err)
+		l.addDefect(MissingBytes, "%w", err)
 		return nil
 	}
 	return err
 }
 
+// readFiles checks that a log's segments reach its known end, and records what they hold beyond it.
 func (s *survey) readFiles(l *LogPlan) error {
 	if !l.unplayed {
 		l.tail.known = l.State
@@ -63,12 +65,14 @@ func (s *survey) readFiles(l *LogPlan) error {
 	if err != nil {
 		return err
 	}
+
+	// A log that neither the checkpoint nor a frame knows must be empty.
 	if !l.listed && known.End == 0 && !f.Frames {
 		for _, base := range files.Segments {
 			if size, err := s.size(l, base); err != nil {
 				return err
 			} else if size > 0 {
-				l.has(Unknown, "%s holds records that are in neither the checkpoint nor the commit log; if it was copied from elsewhere, move it out of the data directory",
+				l.addDefect(Unknown, "%s holds records that are in neither the checkpoint nor the commit log; if it was copied from elsewhere, move it out of the data directory",
 					s.o.file(l.Dir))
 				f.Accepted = f.Accepted && files.Segments[0] == 0
 				if !f.Accepted {
@@ -77,32 +81,42 @@ func (s *survey) readFiles(l *LogPlan) error {
 			}
 		}
 	}
+
+	// The last segment must have all durable bytes. If the operator accepts their loss, the log is rewound to the
+	// start of the last segment that exists at or below that one.
 	if size, err := s.size(l, known.Segment); err != nil {
 		return err
 	} else if size < known.Position || len(files.Segments) == 0 {
 		s.tooShort(l, known.Segment, size, known.Position)
 		n, _ := slices.BinarySearch(files.Segments, known.Segment+1)
 		if f.Defect == MissingBytes || n == 0 || known.Truncating {
-			l.has(MissingBytes, "log %s has no segment in which it could end; restore it from a backup", known.Name)
+			l.addDefect(MissingBytes, "log %s has no segment in which it could end; restore it from a backup", known.Name)
 			return nil
 		}
 		known = rewound(known, files.Segments[n-1])
 	}
+
 	if first := files.Segments[0]; first > known.Start {
-		l.has(MissingBytes, "log %s begins at offset %d, but its first segment at %d: segments are missing; restore them from a backup",
+		l.addDefect(MissingBytes, "log %s begins at offset %d, but its first segment at %d: segments are missing; restore them from a backup",
 			known.Name, known.Start, first)
 	}
 	if err := s.checkUnsealed(l, files); err != nil || s.o.Live {
 		l.tail.state = known
 		return err
 	}
+
 	t, err := s.readTail(l, known, math.MaxInt64)
 	if err != nil {
 		return err
 	}
-	l.tail, f.Batches, f.Rest, f.Sealed = t, len(t.batches) > 0, t.kind, t.sealed
-	f.OneFrame, f.Nonzero = t.fitsOneFrame(), t.nonzero
-	// No CRC covers a batch's offset and epoch. An exact offset confirms itself, but a frame knows better.
+	l.tail = t
+	f.Batches = len(t.batches) > 0
+	f.Rest = t.kind
+	f.Sealed = t.sealed
+	f.OneFrame = t.fitsOneFrame()
+	f.Nonzero = t.nonzero
+	// No CRC covers a batch's offset and epoch, so only an offset that continues the log exactly is trusted. Even
+	// that does not suffice if a frame shows that the batch's group was torn.
 	f.Exact = !t.gaps && !s.placedTorn
 	return nil
 }
@@ -167,7 +181,7 @@ func (s *survey) tooShort(l *LogPlan, base batch.Offset, size, durable int64) {
 	if size < 0 {
 		what = fmt.Sprintf("segment %s of log %s is missing", segment.Name(base), l.State.Name)
 	}
-	l.has(defect, "%s; restore it from a backup, or end the log at the damage: `streambus log repair --give-up %s %s`", what, l.State.Name, s.o.Dir)
+	l.addDefect(defect, "%s; restore it from a backup, or end the log at the damage: `streambus log repair --give-up %s %s`", what, l.State.Name, s.o.Dir)
 }
 
 // readTail reads what follows a log's known end. It takes the intact batches that continue the log below an offset.
@@ -177,7 +191,9 @@ func (s *survey) readTail(l *LogPlan, known commit.LogState, below batch.Offset)
 	if err != nil {
 		return t, err
 	}
-	stuck := false // a sealed segment has a rest, so nothing after it counts
+
+	// stuck is set once a sealed segment has invalid bytes. No later segment continues the log then.
+	stuck := false
 	for _, base := range files.Segments {
 		if base < known.Segment {
 			continue
@@ -186,19 +202,23 @@ func (s *survey) readTail(l *LogPlan, known commit.LogState, below batch.Offset)
 		if err != nil {
 			return t, err
 		}
+
 		r := Range{Segment: base, Hi: size}
 		// An interrupted Restart leaves an empty segment at any offset. Below the end, only a seal needs one.
 		stray := size == 0 && base < t.state.End && !files.HasSeal(t.last)
 		if base == known.Segment {
 			r.Lo = known.Position
 		} else if stuck || stray || !succeeds(&t.state, base) {
-			r.Remove = base != known.Start || t.state.End > base // an emptied log restarts in that segment
+			// The file is removed, unless the log is empty and restarts in it.
+			r.Remove = base != known.Start || t.state.End > base
 			if size > 0 {
 				t.kind, t.nonzero = LaterSegments, true
 			}
-			t.all, t.rest = append(t.all, r), append(t.rest, r)
+			t.all = append(t.all, r)
+			t.rest = append(t.rest, r)
 			continue
 		}
+
 		t.last = base
 		sealed := files.HasSeal(base) && !files.Swapping
 		end := r.Lo
@@ -207,12 +227,13 @@ func (s *survey) readTail(l *LogPlan, known commit.LogState, below batch.Offset)
 				return t, err
 			}
 			t.synced = t.synced || sealed
-			// without the batches, a segment that begins above the known end has no place in the log
+			// If the batches are discarded, a segment that begins above the known end has no place in the log.
 			t.all = append(t.all, Range{Segment: base, Lo: r.Lo, Hi: size, Remove: base != known.Segment && !succeeds(&known, base)})
 		} else if base != known.Segment && !succeeds(&known, base) {
 			t.all = append(t.all, Range{Segment: base, Remove: true})
 		}
-		t.sealed, stuck = sealed, sealed && end < size
+		t.sealed = sealed
+		stuck = sealed && end < size
 	}
 	return t, nil
 }
@@ -239,7 +260,8 @@ func (s *survey) readBatches(l *LogPlan, t *tail, r Range, below batch.Offset) (
 		t.batches = append(t.batches, Range{Segment: r.Segment, Lo: r.Lo, Hi: end})
 	}
 	if end < r.Hi {
-		t.rest, t.kind = append(t.rest, Range{Segment: r.Segment, Lo: end, Hi: r.Hi}), max(t.kind, kind)
+		t.rest = append(t.rest, Range{Segment: r.Segment, Lo: end, Hi: r.Hi})
+		t.kind = max(t.kind, kind)
 	}
 	return end, err
 }
@@ -253,7 +275,8 @@ func (t *tail) scan(f disk.File, r Range, below batch.Offset) (end int64, err er
 			b.BaseOffset()-r.Segment > segment.MaxRelative {
 			return end, err
 		}
-		end, t.gaps = end+int64(len(b)), t.gaps || b.BaseOffset() != s.End
+		end += int64(len(b))
+		t.gaps = t.gaps || b.BaseOffset() != s.End
 		advance(s, r.Segment, end, b)
 	}
 	return end, nil
@@ -297,6 +320,7 @@ func findCorruption(f disk.File, r Range, kind Rest) (Rest, error) {
 	if r.Hi-r.Lo < batch.HeaderSize {
 		return kind, nil
 	}
+
 	buf := make([]byte, min(r.Hi-r.Lo, writeStep+batch.HeaderSize))
 	var claimed batch.Offset // where the first batch ends, according to its header
 	var want, crc uint32
@@ -311,11 +335,14 @@ func findCorruption(f disk.File, r Range, kind Rest) (Rest, error) {
 				return Corrupt, nil
 			}
 		}
+
 		summed := p[max(r.Lo+crcFrom-pos, 0):]
 		if pos+writeStep+batch.HeaderSize <= r.Hi { // the next step reads the overlap again
 			summed = summed[:len(summed)-batch.HeaderSize]
 		}
 		crc = crc32.Update(crc, castagnoli, summed)
+
+		// Search at every byte for an intact later batch.
 		for i := 1; i+batch.HeaderSize <= len(p); i++ {
 			// The records of a batch that is really cut off may contain anything, so only its successor counts.
 			base := batch.Batch(p[i:]).BaseOffset()
@@ -330,6 +357,7 @@ func findCorruption(f disk.File, r Range, kind Rest) (Rest, error) {
 			}
 		}
 	}
+
 	if crc == want {
 		return Corrupt, nil
 	}

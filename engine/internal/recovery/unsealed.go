@@ -72,7 +72,7 @@ func (s *survey) checkLength(l *LogPlan, u Unverified) error {
 	}
 	if index != "" {
 		l.File = cmp.Or(l.File, dir.File(u.Segment)) // so that `log repair` keeps the indexes
-		l.has(MissingBytes, "%s ends at offset %d and has no valid seal, but %s lists offset %d; restore it from a backup, or remove its index files to accept the loss",
+		l.addDefect(MissingBytes, "%s ends at offset %d and has no valid seal, but %s lists offset %d; restore it from a backup, or remove its index files to accept the loss",
 			dir.File(u.Segment), u.Next, index, listed)
 		return nil
 	}

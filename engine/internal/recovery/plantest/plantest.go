@@ -109,7 +109,9 @@ func (p *Prediction) recordFile(name string, l *recovery.LogPlan) (err error) {
 	if x.size, _, err = measure(p.fs, name, 0); err != nil {
 		return err
 	}
-	if x.fixed = x.size; l != nil {
+
+	x.fixed = x.size
+	if l != nil {
 		base, _ := strconv.ParseInt(strings.TrimSuffix(path.Base(name), segment.Suffix), 10, 64) // the survey has checked the name
 		if from, writes := l.Overwrites(batch.Offset(base)); writes {
 			x.fixed, x.growing = min(x.size, from), true
@@ -121,7 +123,10 @@ func (p *Prediction) recordFile(name string, l *recovery.LogPlan) (err error) {
 			if r.Hi != x.size {
 				return fmt.Errorf("the plan discards %+v of %s, which has %d bytes", r, name, x.size)
 			}
-			if x.size, x.fixed, x.growing = r.Lo, min(x.fixed, r.Lo), false; r.Remove {
+			x.size = r.Lo
+			x.fixed = min(x.fixed, r.Lo)
+			x.growing = false
+			if r.Remove {
 				x.size = -1
 			}
 		}
@@ -153,6 +158,7 @@ func (p *Prediction) Check(started error, open func(name string) error) error {
 	if (p.Refusal != nil) != (started != nil) || (started != nil && !strings.Contains(started.Error(), p.Refusal.Error())) {
 		return fmt.Errorf("the plan's refusal is %v, but the start returns %v", p.Refusal, started)
 	}
+
 	for name, x := range p.files {
 		size, crc, err := measure(p.fs, name, x.fixed)
 		if err != nil {
@@ -165,6 +171,7 @@ func (p *Prediction) Check(started error, open func(name string) error) error {
 	if started != nil {
 		return nil
 	}
+
 	c, err := commit.ReadCheckpoint(p.fs, path.Join(p.dir, logdir.CheckpointFile))
 	if err != nil {
 		return err
