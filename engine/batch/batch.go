@@ -233,7 +233,8 @@ func (b Batch) Adopt(epoch Epoch) {
 // pass NoProducerID, -1 and NoSequence. The batch must not be Transactional.
 func (b Batch) Renumber(id ProducerID, epoch ProducerEpoch, first Sequence) {
 	b.Stamp(0, NoEpoch)
-	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes())&^logAppendTimeBit) // which only brokers may set
+	// Only a broker may set LogAppendTime.
+	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes())&^logAppendTimeBit)
 	binary.BigEndian.PutUint64(b[atProducerID:], uint64(id))
 	binary.BigEndian.PutUint16(b[atProducerEpoch:], uint16(epoch))
 	binary.BigEndian.PutUint32(b[atBaseSequence:], uint32(first))

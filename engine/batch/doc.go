@@ -32,8 +32,8 @@
 // # Invariants
 //
 //	B1  A Batch returned by First lies entirely inside the input, so every accessor is in range.
-//	B2  Check accepts exactly what a Kafka broker may store: a valid CRC, magic 2, consistent counts and deltas,
-//	    and, for uncompressed records, record lengths that add up to the batch's.
+//	B2  First and Check accept what a Kafka broker may store: magic 2, a valid CRC and valid header fields. Only for
+//	    uncompressed records does Check also verify the count, the offset deltas and the record lengths.
 //	B3  Stamp changes only bytes 0..7 and 12..15, so the CRC stays valid and nothing is copied.
 //
 // Source: Kafka's documentation, "Message format"; KIP-98 for the producer fields and the markers.

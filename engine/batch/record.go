@@ -55,7 +55,8 @@ func (b Batch) Each(f func(Record) bool) error {
 			return fmt.Errorf("%w: record %d of %d does not parse", ErrCorrupt, i, b.Count())
 		}
 		r.Offset = b.BaseOffset() + Offset(delta)
-		if r.Timestamp += b.BaseTimestamp(); b.LogAppendTime() {
+		r.Timestamp += b.BaseTimestamp()
+		if b.LogAppendTime() {
 			r.Timestamp = b.MaxTimestamp()
 		}
 		if !f(r) {
@@ -80,6 +81,7 @@ func parseRecord(p []byte) (r Record, offsetDelta int32, rest []byte, ok bool) {
 	if !ok || n < 1 || n > int64(len(p)) {
 		return r, 0, nil, false
 	}
+
 	body, rest := p[:n], p[n:]
 	body = body[1:] // attributes: unused by the format
 	if r.Timestamp, body, ok = varint(body); !ok {
@@ -89,12 +91,14 @@ func parseRecord(p []byte) (r Record, offsetDelta int32, rest []byte, ok bool) {
 	if !ok || d < 0 || d > 1<<31-1 {
 		return r, 0, nil, false
 	}
+
 	if r.Key, body, ok = lengthPrefixed(body); !ok {
 		return r, 0, nil, false
 	}
 	if r.Value, body, ok = lengthPrefixed(body); !ok {
 		return r, 0, nil, false
 	}
+
 	h, body, ok := varint(body)
 	if !ok || h < 0 || h > int64(len(body)) {
 		return r, 0, nil, false

@@ -25,7 +25,7 @@ type Pieces interface {
 // It applies the checks that Check applies to uncompressed records (B2): the count, the lengths, increasing offset
 // deltas, and no trailing bytes.
 type Scanner struct {
-	Index     int32 // of the record in the batch
+	Index     int32 // the record's index in the batch
 	Timestamp int64 // ms, as the producer wrote it, even for LogAppendTime
 	HasKey    bool
 	Delta     int32 // offset relative to the batch's
@@ -35,8 +35,8 @@ type Scanner struct {
 	pieces    Pieces // nil if all records are in p
 	p         []byte // the buffered part of the record or, between records, of the piece
 	after     []byte // buffered bytes after the record
-	more      int64  // bytes of the record that are in later pieces
-	size      int64  // of the record
+	more      int64  // bytes of the record that are in later pieces; math.MaxInt64 between records
+	size      int64  // the record's length
 	count     int32
 	lastDelta int32
 	base      int64
@@ -48,7 +48,9 @@ func (b Batch) Scan(pieces Pieces) Scanner {
 	s := Scanner{Index: -1, pieces: pieces, more: math.MaxInt64, count: b.Count(), lastDelta: b.LastOffsetDelta(),
 		Delta: -1, base: b.BaseTimestamp()}
 	if pieces == nil {
-		if s.p, s.more = b.Records(), 0; b.Codec() != None {
+		s.p = b.Records()
+		s.more = 0
+		if b.Codec() != None {
 			s.err = fmt.Errorf("records are compressed with codec %d", b.Codec())
 		}
 	}
@@ -66,7 +68,10 @@ func (s *Scanner) Next() bool {
 	}
 	s.Index++
 	before := s.Delta
-	if !s.wholeRecord() && (s.Content != nil || !s.record()) {
+
+	// Try the fast path first. The slow path cannot fill Content.
+	parsed := s.wholeRecord() || (s.Content == nil && s.record())
+	if !parsed {
 		s.fail("%w: record %d of %d does not parse", ErrCorrupt, s.Index, s.count)
 		return false
 	}
@@ -126,6 +131,7 @@ func (s *Scanner) record() bool {
 	if !ok || n < 1 || !s.begin(n) {
 		return false
 	}
+
 	ms, ok := s.skipThenVarint(1) // attributes: unused by the format
 	if !ok {
 		return false
@@ -134,6 +140,7 @@ func (s *Scanner) record() bool {
 	if !ok || delta < 0 || delta > math.MaxInt32 {
 		return false
 	}
+
 	key, ok := s.field()
 	if !ok {
 		return false
@@ -141,11 +148,13 @@ func (s *Scanner) record() bool {
 	if _, ok = s.field(); !ok {
 		return false
 	}
+
 	headers, ok := s.varint()
 	if !ok || headers < 0 {
 		return false
 	}
-	for range headers { // each takes two bytes at least, so this ends with the record
+	// Each header takes at least two bytes, so even a huge count ends with the record.
+	for range headers {
 		if name, ok := s.field(); !ok || !name {
 			return false
 		}
@@ -153,6 +162,7 @@ func (s *Scanner) record() bool {
 			return false
 		}
 	}
+
 	s.Timestamp, s.Delta, s.HasKey = s.base+ms, int32(delta), key
 	return s.finish()
 }
@@ -168,7 +178,7 @@ func (s *Scanner) begin(n int64) bool {
 	return true
 }
 
-// finish widens them again. It fails unless the record was consumed entirely.
+// finish undoes begin. It fails unless the record was consumed entirely.
 func (s *Scanner) finish() bool {
 	if len(s.p) != 0 || s.more != 0 {
 		return false
@@ -191,7 +201,8 @@ func (s *Scanner) refill() bool {
 		return false
 	}
 	if n := int64(len(piece)); n <= s.more {
-		if s.p = piece; s.more != math.MaxInt64 {
+		s.p = piece
+		if s.more != math.MaxInt64 {
 			s.more -= n
 		}
 		return true
@@ -215,7 +226,8 @@ func (s *Scanner) field() (present, ok bool) {
 func (s *Scanner) skip(n int64) bool {
 	for n > int64(len(s.p)) {
 		n -= int64(len(s.p))
-		if s.p = nil; n > s.more || !s.refill() {
+		s.p = nil
+		if n > s.more || !s.refill() {
 			return false
 		}
 	}
@@ -249,10 +261,12 @@ func (s *Scanner) longVarint() (int64, bool) {
 			}
 		}
 		c := s.p[0]
-		if s.p = s.p[1:]; shift == 63 && c > 1 {
+		s.p = s.p[1:]
+		if shift == 63 && c > 1 {
 			return 0, false
 		}
-		if u |= uint64(c&0x7f) << shift; c < 0x80 {
+		u |= uint64(c&0x7f) << shift
+		if c < 0x80 {
 			return int64(u>>1) ^ -int64(u&1), true
 		}
 	}

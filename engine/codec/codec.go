@@ -56,7 +56,7 @@ func Decode(dst []byte, c batch.Codec, src []byte, limit int) ([]byte, error) {
 		return dst, corrupt("codec %d is unknown", c)
 	}
 	if err != nil {
-		return dst, err // not out: C2
+		return dst, err // C2 requires dst, and not out.
 	}
 	return out, nil
 }

@@ -49,11 +49,11 @@ type lz4Frame struct {
 
 // lz4Blocks splits a stream of frames into blocks.
 type lz4Blocks struct {
-	src    []byte // what is left
+	src    []byte // the remaining input
 	frame  lz4Frame
-	inside bool   // a frame
-	held   uint64 // bytes that the frame's blocks held so far
-	sum    xxhash // of them
+	inside bool   // a frame's header has been read, and its end mark has not
+	held   uint64 // decompressed bytes of the frame so far
+	sum    xxhash // the checksum of those bytes
 }
 
 // next returns the next block. Errors: io.EOF after the last frame; ErrCorrupt; ErrTooLarge for a frame that declares
@@ -93,7 +93,8 @@ func (s *lz4Blocks) cut(n int) ([]byte, error) {
 		return nil, corrupt("lz4: block of %d bytes, the largest allowed has %d and %d are left", n, s.frame.block, len(s.src))
 	}
 	block := s.src[:n]
-	if s.src = s.src[n:]; s.frame.flg&lz4BlockSums != 0 {
+	s.src = s.src[n:]
+	if s.frame.flg&lz4BlockSums != 0 {
 		if len(s.src) < 4 || xxh32(block) != binary.LittleEndian.Uint32(s.src) {
 			return nil, corrupt("lz4: block checksum is wrong")
 		}
@@ -104,14 +105,16 @@ func (s *lz4Blocks) cut(n int) ([]byte, error) {
 
 // decoded must be called with each block's decompressed content.
 func (s *lz4Blocks) decoded(plain []byte) {
-	if s.held += uint64(len(plain)); s.frame.flg&lz4ContentSum != 0 {
+	s.held += uint64(len(plain))
+	if s.frame.flg&lz4ContentSum != 0 {
 		s.sum.write(plain)
 	}
 }
 
 // end checks the content size and checksum after a frame's end mark.
 func (s *lz4Blocks) end() error {
-	if s.inside = false; s.frame.flg&lz4ContentSize != 0 && s.held != s.frame.content {
+	s.inside = false
+	if s.frame.flg&lz4ContentSize != 0 && s.held != s.frame.content {
 		return corrupt("lz4: frame holds %d bytes, it says %d", s.held, s.frame.content)
 	}
 	if s.frame.flg&lz4ContentSum != 0 {

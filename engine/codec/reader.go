@@ -25,10 +25,10 @@ type Reader struct {
 	codec   batch.Codec
 	src     []byte // the remaining input
 	limit   int
-	left    int // of limit
+	left    int // the part of limit that is not used yet
 	bufSize int
 	buf     []byte
-	stream  bool // snappy-java's
+	stream  bool // the input is snappy-java's stream format
 	lz4     lz4Blocks
 	gzip    *gunzipper
 	done    bool // all pieces were returned, or an error occurred
@@ -42,7 +42,8 @@ func (r *Reader) Reset(c batch.Codec, src []byte, limit int) error {
 	var err error
 	switch c {
 	case batch.None:
-		if r.bufSize = 0; len(src) > limit {
+		r.bufSize = 0
+		if len(src) > limit {
 			err = tooLarge(limit)
 		}
 	case batch.Gzip:
@@ -94,7 +95,8 @@ func (r *Reader) Next() ([]byte, error) {
 		r.done = true
 		return nil, err
 	}
-	if r.left -= len(piece); r.left < 0 {
+	r.left -= len(piece)
+	if r.left < 0 {
 		r.done = true
 		return nil, tooLarge(r.limit)
 	}

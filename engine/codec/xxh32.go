@@ -39,7 +39,8 @@ func (x *xxhash) write(p []byte) {
 	x.size += uint32(len(p))
 	if have > 0 {
 		n := copy(x.rest[have:], p)
-		if p = p[n:]; int(have)+n < 16 {
+		p = p[n:]
+		if int(have)+n < 16 {
 			return
 		}
 		x.stripes(x.rest[:])

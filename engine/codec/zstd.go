@@ -65,7 +65,8 @@ func zstdBufferSize(src []byte, limit int) (int, error) {
 		if err := h.Decode(rest); err != nil {
 			return 0, corrupt("zstd header: %v", err)
 		}
-		if claimed += h.FrameContentSize; h.FrameContentSize > uint64(limit) || claimed > uint64(limit) {
+		claimed += h.FrameContentSize
+		if h.FrameContentSize > uint64(limit) || claimed > uint64(limit) {
 			return 0, tooLarge(limit)
 		}
 		size, held, ok := zstdFrame(rest, &h)
@@ -75,7 +76,8 @@ func zstdBufferSize(src []byte, limit int) (int, error) {
 		if h.HasFCS {
 			held = min(held, int(h.FrameContentSize))
 		}
-		rest, bound = rest[size:], min(bound+held, limit)
+		rest = rest[size:]
+		bound = min(bound+held, limit)
 	}
 	return bound, nil
 }
@@ -90,6 +92,7 @@ func zstdFrame(src []byte, h *zstd.Header) (size, held int, ok bool) {
 		size = h.HeaderSize + int(h.SkippableSize)
 		return size, 0, size <= len(src)
 	}
+
 	for size = h.HeaderSize; ; {
 		if len(src)-size < 3 {
 			return 0, 0, false
@@ -110,6 +113,7 @@ func zstdFrame(src []byte, h *zstd.Header) (size, held int, ok bool) {
 			break
 		}
 	}
+
 	if h.HasCheckSum {
 		size += 4
 	}

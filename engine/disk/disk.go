@@ -10,8 +10,9 @@
 // The package knows nothing of logs, buffers nothing, and retries only interrupted calls. Its guarantees are those of
 // POSIX: written bytes are durable after File.Sync, and directory entries after FS.SyncDir.
 //
-// The interfaces expose no rings or iovecs, so an asynchronous backend (io_uring) can implement FS, File and
-// BatchReader. Buffers belong to the caller and may be reused when the call returns.
+// The interfaces expose no rings or iovecs, so an asynchronous backend (io_uring) can implement FS, File,
+// ReadStarter and Queuer. Buffers belong to the caller. They may be reused when the call returns, or for those last
+// two, when the operation has completed.
 //
 // # Assumptions about the disk
 //

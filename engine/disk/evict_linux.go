@@ -51,6 +51,7 @@ func compareCached(d FS, name string, fd int, from, size int64) error {
 	if !bytes.Contains(cached, []byte{1}) || InMemory(name) {
 		return nil
 	}
+
 	direct, err := OpenDirect(d, name)
 	if DirectRefused(err) {
 		return nil
@@ -64,6 +65,8 @@ func compareCached(d FS, name string, fd int, from, size int64) error {
 		return err
 	}
 	defer func() { _ = buffers.Free() }() // unmapping a mapping does not fail
+
+	// Compare each run of cached pages, at most evictStep at a time.
 	for i := 0; i < len(cached); {
 		pages := 0
 		for i+pages < len(cached) && cached[i+pages] == 1 && int64(pages)*osPage < evictStep {
@@ -73,6 +76,7 @@ func compareCached(d FS, name string, fd int, from, size int64) error {
 		i += max(pages, 1)
 		if pages == 0 {
 			continue
+
 		}
 		inCache, onDisk, want := buffers.Bytes()[:n], buffers.Bytes()[evictStep:][:n], min(n, size-off)
 		err := errors.Join(readAtLeast(fd, inCache, off, want), readAtLeast(int(directFD), onDisk, off, want))

@@ -30,10 +30,12 @@ func (q *failingQueue) Write(op *WriteOp) {
 		q.p.slow()
 	}
 	q.synced = q.synced || op.Durable
-	if op.Err = f.admit(op.Off, op.Off+op.Len()); op.Err != nil {
+	op.Err = f.admit(op.Off, op.Off+op.Len())
+	if op.Err != nil {
 		return
 	}
-	q.writes, op.File = append(q.writes, failingWrite{op, f}), f.File
+	q.writes = append(q.writes, failingWrite{op, f})
+	op.File = f.File
 	q.Queue.Write(op)
 }
 
@@ -43,7 +45,8 @@ func (q *failingQueue) Wait() {
 	}
 	q.Queue.Wait()
 	for _, w := range q.writes {
-		if w.op.File = w.file; w.op.Err == nil {
+		w.op.File = w.file
+		if w.op.Err == nil {
 			w.file.grown(w.op.Off + w.op.Len())
 		}
 	}

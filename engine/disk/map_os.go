@@ -24,6 +24,7 @@ func (OS) Map(name string) (*Mapping, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	size := st.Size()
 	if size > MaxMapBytes {
 		return nil, &fs.PathError{Op: "mmap", Path: name, Err: fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, size, MaxMapBytes)}
@@ -31,6 +32,7 @@ func (OS) Map(name string) (*Mapping, error) {
 	if size == 0 { // mmap(2) refuses a length of 0
 		return newMapping([]byte{}, func() error { return nil }), nil
 	}
+
 	if err := takeMapping(size); err != nil {
 		return nil, &fs.PathError{Op: "mmap", Path: name, Err: err}
 	}
@@ -43,6 +45,7 @@ func (OS) Map(name string) (*Mapping, error) {
 		defer returnMapping()
 		return m.Unmap()
 	}
+
 	if err := populate(m); err != nil {
 		return nil, errors.Join(&fs.PathError{Op: "mmap", Path: name, Err: fmt.Errorf("populate: %w", err)}, unmap())
 	}

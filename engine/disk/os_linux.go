@@ -299,9 +299,11 @@ func writeVec(fd int, bufs [][]byte, off int64, flags uintptr) error {
 		return unix.EINVAL
 	}
 	call := uintptr(unix.SYS_PWRITEV)
-	if flags != 0 { // only when needed: qemu's user mode and some seccomp filters lack pwritev2
+	// Use pwritev2 only when flags need it, because qemu's user mode and some seccomp filters lack it.
+	if flags != 0 {
 		call = unix.SYS_PWRITEV2
 	}
+
 	pool := vecs.Get().(*[]unix.Iovec)
 	defer vecs.Put(pool)
 	skip := 0 // bytes of bufs[0] already written
@@ -324,6 +326,7 @@ func writeVec(fd int, bufs [][]byte, off int64, flags uintptr) error {
 		if len(vec) == 0 {
 			return nil
 		}
+
 		n, _, errno := unix.Syscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&vec[0])), uintptr(len(vec)), uintptr(off), 0, flags)
 		clear(vec)
 		if errno == unix.EINTR {

@@ -65,7 +65,9 @@ func (o *osFile) WriteVec(bufs [][]byte, off int64) error {
 	for _, b := range bufs {
 		for len(b) > 0 {
 			copied := copy(gathered[n:], b)
-			if b, n = b[copied:], n+copied; n < len(gathered) {
+			b = b[copied:]
+			n += copied
+			if n < len(gathered) {
 				continue
 			}
 			if _, err := o.f.WriteAt(gathered[:], off); err != nil {
@@ -78,9 +80,9 @@ func (o *osFile) WriteVec(bufs [][]byte, off int64) error {
 	return err
 }
 
-// Sync flushes the drive's cache too: on macOS, where fsync does not, os.File.Sync uses F_FULLFSYNC.
 func (o *osFile) Truncate(size int64) error { return o.f.Truncate(size) }
 
+// Sync flushes the drive's cache too: on macOS, where fsync does not, os.File.Sync uses F_FULLFSYNC.
 func (o *osFile) Sync() error { return o.f.Sync() }
 
 // Reserve implements Reserver. It never reserves, so callers write zeros where they need a guarantee.

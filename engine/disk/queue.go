@@ -65,7 +65,8 @@ const maxSyncers = 8
 
 // Write implements Queue.
 func (Syscalls) Write(op *WriteOp) {
-	if op.Err = op.File.WriteVec(op.Bufs, op.Off); op.Err == nil && op.Durable {
+	op.Err = op.File.WriteVec(op.Bufs, op.Off)
+	if op.Err == nil && op.Durable {
 		op.Err = op.File.Sync()
 	}
 }

@@ -51,18 +51,21 @@ type logState struct {
 	initialSync bool                    // a replica in initial sync
 }
 
-// checkpoint reads a checkpoint file. k is nil if it is invalid.
+// checkpoint reads a checkpoint file, with its amendment. k is nil if it is invalid. k lists the logs only if keep
+// is set.
 func (r checkpoints) checkpoint(name string, keep bool) (k *checkpointState, err error) {
 	w, err := r.open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer w.close()
+
 	k = &checkpointState{logs: map[uint64]*logState{}}
 	good, n, err := r.checkpointHeader(w, k)
 	if err != nil || n < 0 {
 		return nil, err
 	}
+
 	pos := int64(checkpointHeader)
 	for i := range n {
 		s, size, bad, err := r.checkpointLog(w, pos)
@@ -85,6 +88,8 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *checkpointState, err
 		}
 		pos += size
 	}
+
+	// The mark of an amendment is one byte after the last log.
 	if k.marked {
 		pos++
 	}
@@ -126,6 +131,7 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 		return false, -1, r.corrupt(at(w.name, 0, w.size),
 			"not a checkpoint: it does not begin with %q; `streambus log repair` rebuilds it", checkpointMagic)
 	}
+
 	crc := le.Uint32(h[8:])
 	n = int64(le.Uint32(h[12:]))
 	k.lsn, k.next, k.clean, k.file = le.Uint64(h[16:]), le.Uint64(h[24:]), le.Uint32(h[32:])&1 != 0, le.Uint32(h[36:])
@@ -134,6 +140,8 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 		return false, -1, r.unreadable(w, 0, err)
 	}
 	got := crc32.Update(rest, castagnoli, []byte(checkpointMagic))
+
+	// If the checksum matches without the last byte, that byte is the mark of an amendment.
 	if got != crc && w.size > checkpointHeader {
 		if rest, err = w.crc(12, w.size-1); err != nil {
 			return false, -1, r.unreadable(w, 0, err)
@@ -148,6 +156,7 @@ func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool,
 			return false, -1, err
 		}
 	}
+
 	if r.show() {
 		err = r.row(w.name, "checkpoint", Field{"at", int64(0)}, Field{"size", w.size}, Field{"crc", hex32(crc)},
 			Field{"state", state(good)},
@@ -165,6 +174,7 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 	if err != nil {
 		return nil, 0, "", err
 	}
+
 	flags := le.Uint32(b[52:])
 	s = &logState{
 		id: le.Uint64(b), start: batch.Offset(le.Uint64(b[8:])), end: batch.Offset(le.Uint64(b[16:])),
@@ -173,6 +183,7 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 		unlogged: flags&1 != 0, truncating: flags&2 != 0, compacted: flags&4 != 0,
 		cleaned: batch.Offset(le.Uint64(b[56:])), prefixes: le.Uint32(b[64:]), initialSync: flags>>8 != 0, placing: flags&8 != 0,
 	}
+
 	n, rolled := int64(le.Uint32(b[36:])), int64(le.Uint32(b[68:]))
 	if n > maxName || n+rolled*chainSize > w.size-pos-logStateSize {
 		return nil, 0, fmt.Sprintf("name of %d bytes (limit %d) and %d rolled segments, with %d bytes remaining", n,

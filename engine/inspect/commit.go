@@ -40,7 +40,7 @@ type commitFile struct {
 	*run
 	*window
 	seq, generation, start uint64
-	bytes                  int64  // of the file, as its header says
+	bytes                  int64  // the file's size according to its header
 	tab                    []byte // header and table of one frame
 }
 
@@ -93,7 +93,7 @@ type filePosition struct {
 	file     string
 	sequence uint64
 	pos      int64  // where the next frame would begin
-	lsn      uint64 // of it
+	lsn      uint64 // the LSN at pos
 }
 
 // replayOf returns the replay state from a data directory's checkpoint, for a file or directory that is inspected
@@ -142,6 +142,7 @@ func (c *commitFile) header() (ok bool, err error) {
 		return false, c.corrupt(at(c.name, 0, commitHeader),
 			"no header of a commit log file: it does not begin with %q; `streambus log repair` keeps every intact record", commitMagic)
 	}
+
 	version, crc, got := le.Uint32(b[8:]), le.Uint32(b[12:]), crc32.Update(crcOf(b[16:commitHeader]), castagnoli, b[:12])
 	c.seq, c.generation, c.start, c.bytes = le.Uint64(b[16:]), le.Uint64(b[24:]), le.Uint64(b[32:]), int64(le.Uint64(b[40:]))
 	ok = true
@@ -157,6 +158,7 @@ func (c *commitFile) header() (ok bool, err error) {
 	case named && (serr != nil || seq != c.seq):
 		err = c.corrupt(here, "the header belongs to file %d", c.seq)
 	}
+
 	if err != nil || !c.show() {
 		return ok, err
 	}
@@ -327,6 +329,7 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 		return fmt.Sprintf("invalid entry: kind %d, size %d with %d bytes remaining, segment position %d", e.kind,
 			e.size, end-pos, e.position), nil
 	}
+
 	b, err := c.window.bytes(pos, batch.HeaderSize)
 	if err != nil {
 		return "", err
@@ -341,6 +344,8 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 		return fmt.Sprintf("the batch has offset %d, epoch %d, %d bytes and CRC %s, but the table says %d, %d, %d and %s",
 			h.BaseOffset(), h.LeaderEpoch(), n, hex32(h.CRC()), e.base, e.epoch, e.size, hex32(e.crc)), nil
 	}
+
+	// The header agrees with the table. The batch's own CRC covers the rest.
 	got, err := c.crc(pos+batchCRCFrom, pos+e.size)
 	if err != nil {
 		return "", err
@@ -390,7 +395,8 @@ func (c *commitFile) head(e *entry, pos int64) error {
 	if err != nil {
 		return err
 	}
-	if e.next = batch.Batch(b).NextOffset(); e.kind == kindPlaced {
+	e.next = batch.Batch(b).NextOffset()
+	if e.kind == kindPlaced {
 		e.header = slices.Clone(b)
 		e.size, _ = batch.SizeOf(b) // checkPlaced has checked it
 		e.crc = e.header.CRC()
@@ -416,7 +422,9 @@ func kindName(k byte) string {
 // before the previous one is flushed, so a later frame proves corruption (commit.C1, C2). next is the LSN at which
 // frames resume, or 0.
 func (c *commitFile) invalidFrame(lsn uint64, bad string, p *replay) (next uint64, err error) {
-	begun := false // a header of this generation is at lsn
+	// Search the rest of the file for a frame that says that this one was flushed. begun means that a header of this
+	// generation is at lsn.
+	begun := false
 	for pos := c.position(lsn); pos+frameHeader <= min(c.bytes, c.size); pos += disk.PageSize {
 		b, err := c.window.bytes(pos, frameHeader)
 		if err != nil {
@@ -433,12 +441,14 @@ func (c *commitFile) invalidFrame(lsn uint64, bad string, p *replay) (next uint6
 		}
 		if why == "" && f.durable > lsn {
 			if p.clean && here >= p.from {
-				break // stale
+				break // Nothing follows a clean shutdown, so the frame is stale.
 			}
 			return here, c.corrupt(at(c.name, c.position(lsn), pos),
 				"the frame at LSN %d is corrupt (%s), but the frame at LSN %d says that it was flushed; `streambus log repair` keeps every intact record", lsn, bad, here)
 		}
 	}
+
+	// Without such a frame, only the checkpoint can prove that this one was flushed. Otherwise it is a torn write.
 	if lsn < p.from && p.from > c.end() && begun {
 		return 0, c.corrupt(at(c.name, c.position(lsn), c.position(c.end())),
 			"the frame at LSN %d is corrupt (%s), and the log continued in the next file; the checkpoint covers it, so recovery does not need it", lsn, bad)

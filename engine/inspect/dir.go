@@ -138,6 +138,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 	if r.o.Verify {
 		return r.verifyDataDir(dir)
 	}
+
 	var subdirs []string
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
@@ -157,6 +158,7 @@ func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 			return err
 		}
 	}
+
 	for _, d := range subdirs {
 		name := path.Join(dir, d)
 		var err error

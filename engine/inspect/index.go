@@ -19,7 +19,7 @@ type points struct {
 	*window
 	entry int64
 	pos   int64 // of the entry that follows
-	bad   bool  // already reported, so later entries are not compared
+	bad   bool  // a mismatch was reported, so later entries are not compared
 }
 
 // next returns the next entry's position or timestamp, and its relative offset. ok is false at the end.
@@ -68,6 +68,7 @@ func (r indexes) index(name, suffix string, entry int64) error {
 		return err
 	}
 	defer p.close()
+
 	lastValue, lastRelative := int64(-1), int32(-1)
 	for {
 		pos := p.pos
@@ -82,6 +83,7 @@ func (r indexes) index(name, suffix string, entry int64) error {
 				return err
 			}
 		}
+
 		offset := base + batch.Offset(relative)
 		if !r.show() || offset < r.o.From {
 			continue
@@ -182,6 +184,7 @@ func (c *indexCheck) batch(r *run, h batch.Batch, pos int64) error {
 			return r.unreadable(c.offsets.window, c.offsets.pos, err)
 		}
 	}
+
 	for c.hasTime && !c.times.bad && c.base+batch.Offset(c.timeRelative) <= h.LastOffset() {
 		if c.base+batch.Offset(c.timeRelative) != h.LastOffset() || c.time != h.MaxTimestamp() || c.time != c.newest {
 			c.times.bad = true

@@ -194,6 +194,7 @@ func leftoverOf(name string) string {
 	return name
 }
 
+// fileByMagic identifies a file with an unknown name by its first bytes.
 func (r *run) fileByMagic(name string) error {
 	w, err := r.open(name)
 	if err != nil {
@@ -204,6 +205,7 @@ func (r *run) fileByMagic(name string) error {
 	if err != nil {
 		return err
 	}
+
 	magic := ""
 	if len(b) >= 8 {
 		magic = string(b[:8])

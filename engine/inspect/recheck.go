@@ -28,18 +28,23 @@ func (r *run) rechecked(stamp func() (string, error), check func(*run) error) er
 		n := 0
 		stamp = func() (string, error) { n++; return strconv.Itoa(n), nil }
 	}
+
 	var last []Finding
 	for n := 1; ; n++ {
 		before, err := stamp()
 		if err != nil {
 			return err
 		}
+
 		h := &held{sink: r.sink}
 		again := *r
 		again.sink = h
 		if err := check(&again); err != nil {
 			return joinHeld(h, err)
 		}
+
+		// The findings stand if there is no corruption, if the previous pass found the same, or if the files have
+		// not changed.
 		now := h.corruption()
 		if h.flushed || len(now) == 0 || slices.Equal(now, last) {
 			return h.flush()

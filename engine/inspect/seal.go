@@ -98,6 +98,7 @@ func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 	if err != nil {
 		return h, false, r.unreadable(w, 0, err)
 	}
+
 	h = sealHead{
 		base: batch.Offset(le.Uint64(b[16:])), next: batch.Offset(le.Uint64(b[24:])),
 		end: batch.Offset(le.Uint64(b[104:])), size: int64(le.Uint64(b[32:])),
@@ -112,6 +113,7 @@ func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 		{"blocks", blocks}, {"offsets", int64(le.Uint32(b[84:]))}, {"times", int64(le.Uint32(b[92:]))},
 		{"prefixes", hex32(h.prefixes)}, {"aborted", h.aborted}, {"crc", hex32(crc)},
 	}
+
 	named, isNamed := baseOf(w.name, sealSuffix)
 	head := at(w.name, 0, sealHeader)
 	switch {
@@ -132,6 +134,7 @@ func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 	default:
 		ok = true
 	}
+
 	if err == nil && ok {
 		ok, err = r.sealTable(w, tableCRC)
 	}

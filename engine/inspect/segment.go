@@ -164,12 +164,14 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 	shown := s.show() && h.NextOffset() > s.o.From
 	var bad error
 	var b batch.Batch
+	// A dump does not read the batches that it skips. Verification shows none, and reads them all.
 	if shown || !s.show() {
 		var err error
 		if b, bad, err = s.readBatch(h, n); err != nil {
 			return s.unreadable(s.window, pos, err)
 		}
 	}
+
 	if bad != nil && s.tail {
 		return s.rest(bad.Error())
 	}
@@ -182,6 +184,7 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 			return err
 		}
 	}
+
 	if shown {
 		if err := s.showBatch(h, b, pos, n, bad == nil); err != nil {
 			return err
@@ -190,7 +193,9 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 	if err := s.check.batch(s.run, h, pos); err != nil {
 		return err
 	}
-	s.pos, s.want, s.sum = pos+n, h.NextOffset(), sumOf(h, s.sum)
+	s.pos = pos + n
+	s.want = h.NextOffset()
+	s.sum = sumOf(h, s.sum)
 	s.count++
 	return nil
 }

@@ -48,6 +48,8 @@ func (r snapshots) snapshot(name string) error {
 		return err
 	}
 	defer w.close()
+
+	// A snapshot is written without a sync, so the faults of one that looks torn are only notes.
 	torn, err := w.torn()
 	if err != nil {
 		return r.unreadable(w, 0, err)
@@ -55,6 +57,7 @@ func (r snapshots) snapshot(name string) error {
 	bad := func(p location, format string, args ...any) error {
 		return r.report(!torn, p, format+"; the next start ignores it and scans the log instead", args...)
 	}
+
 	h, err := w.bytes(0, int(min(w.size, snapshotHeader)))
 	if err != nil {
 		return r.unreadable(w, 0, err)
@@ -69,6 +72,7 @@ func (r snapshots) snapshot(name string) error {
 		{"next", int64(le.Uint64(h[40:]))}, {"lastPosition", int64(le.Uint64(h[48:]))},
 		{"lastCRC", hex32(le.Uint32(h[56:]))}, {"epochs", epochs}, {"crc", hex32(crc)},
 	}
+
 	got, err := w.crc(12, w.size)
 	if err != nil {
 		return r.unreadable(w, 0, err)
@@ -83,6 +87,7 @@ func (r snapshots) snapshot(name string) error {
 			return err
 		}
 	}
+
 	c := &cursor{w, snapshotHeader}
 	for _, part := range []func() error{
 		func() error { return r.snapshotEpochs(c, epochs) }, func() error { return r.snapshotIndex(c) },
@@ -142,6 +147,7 @@ func (r snapshots) snapshotEpochs(c *cursor, n int64) error {
 	return nil
 }
 
+// snapshotIndex prints the active segment's index.
 func (r snapshots) snapshotIndex(c *cursor) error {
 	at := c.pos
 	b, err := c.take(heapHeader)
@@ -155,6 +161,7 @@ func (r snapshots) snapshotIndex(c *cursor) error {
 			Field{"newest", Millis(le.Uint64(b[24:]))}, Field{"newestAt", int64(le.Uint64(b[32:]))},
 			Field{"newestPosition", int64(le.Uint64(b[40:]))}, Field{"entries", n})
 	}
+
 	for i := int64(0); i < n && err == nil; i++ {
 		if i%heapRun == 0 {
 			if _, err := c.take(8); err != nil {

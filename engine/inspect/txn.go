@@ -21,6 +21,7 @@ func (r snapshots) snapshotTransactions(c *cursor) error {
 		return err
 	}
 	open, ended := int64(le.Uint32(b)), int64(le.Uint32(b[4:]))
+
 	for range open {
 		at := c.pos
 		if b, err = c.take(openSize); err != nil {
@@ -35,6 +36,7 @@ func (r snapshots) snapshotTransactions(c *cursor) error {
 			return err
 		}
 	}
+
 	for range ended {
 		at := c.pos
 		if b, err = c.take(endedSize); err != nil {
@@ -82,7 +84,7 @@ func (r snapshots) snapshotAborted(c *cursor) error {
 
 var be = binary.BigEndian // Kafka's files
 
-// abortedTxn is an entry.
+// abortedTxn is an entry of a .txnindex.
 type abortedTxn struct{ first, last, stable batch.Offset }
 
 // aborted shows an entry.
@@ -113,6 +115,7 @@ func (r indexes) txnIndex(name string) error {
 			return err
 		}
 	}
+
 	c, before := &cursor{w, 0}, abortedTxn{-1, -1, -1}
 	for c.pos+abortedEntry <= w.size {
 		pos := c.pos

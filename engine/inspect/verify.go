@@ -77,7 +77,8 @@ func (v *verifier) parts() (err error) {
 // sharedFiles checks the checkpoint, every frame, and the batches that frames above the checkpoint place.
 func (v *verifier) sharedFiles(r *run) (err error) {
 	name := path.Join(v.dir, checkpointName)
-	if v.k, err = (checkpoints{r}).checkpoint(name, true); isMissing(err) && v.plan != nil && v.plan.Refusal != nil {
+	v.k, err = checkpoints{r}.checkpoint(name, true)
+	if isMissing(err) && v.plan != nil && v.plan.Refusal != nil {
 		err = r.corrupt(at(name, 0, 0), "%v", v.plan.Refusal)
 	}
 	if err != nil && !isMissing(err) {
@@ -99,12 +100,14 @@ func (v *verifier) entries() error {
 	if err != nil {
 		return err
 	}
+
 	dropped := map[string]bool{}
 	if v.plan != nil {
 		for _, l := range v.plan.Logs {
 			dropped[l.Dir] = l.Verdict == recovery.Remove
 		}
 	}
+
 	for _, e := range entries {
 		name := path.Join(v.dir, e.Name)
 		kind, err := logdir.Classify(v.d, v.dir, e)
@@ -162,7 +165,7 @@ type logVerifier struct {
 	*run
 	dir   string
 	k     *checkpointState
-	s     *logState         // of the checkpoint; nil: unknown
+	s     *logState         // the log's entry in the checkpoint; nil if unknown
 	plan  *recovery.LogPlan // nil: unknown
 	id    uint64
 	meta  bool // id is valid
@@ -171,11 +174,13 @@ type logVerifier struct {
 	comp  compaction
 }
 
+// verifyLog checks a log directory against the checkpoint and the recovery plan, either of which may be nil.
 func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState, p *recovery.Plan) error {
 	l := &logVerifier{run: r.run, dir: dir, k: k, has: map[string]bool{}, bases: basesOf(entries)}
 	for _, e := range entries {
 		l.has[e.Name] = true
 	}
+
 	id, ok, err := checkpoints(r).meta(path.Join(dir, metaName))
 	if isMissing(err) {
 		if err := r.corrupt(at(path.Join(dir, metaName), 0, 0),
@@ -185,14 +190,19 @@ func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState, p 
 	} else if err != nil {
 		return err
 	}
-	if l.id, l.meta = id, ok; !ok {
+
+	// Without a valid ID, the log cannot be found in the checkpoint.
+	l.id, l.meta = id, ok
+	if !ok {
 		l.k = nil
 	}
 	if l.k != nil {
 		l.s, l.plan = l.k.logs[id], logIn(p, id, path.Base(dir))
 	}
 	l.comp.seen = l.s != nil && l.s.compacted
-	for _, e := range entries { // a swap file counts as a segment, and those that it replaces may be gone
+
+	// A swap file counts as a segment, because the segments that it replaces may be gone already.
+	for _, e := range entries {
 		base, ok := baseOf(strings.TrimSuffix(e.Name, swapSuffix), logSuffix)
 		if ok && strings.HasSuffix(e.Name, swapSuffix) {
 			l.comp.seen = true
@@ -202,6 +212,7 @@ func (r dirs) verifyLog(dir string, entries []disk.Entry, k *checkpointState, p 
 		}
 	}
 	slices.Sort(l.bases)
+
 	if err := l.others(entries); err != nil {
 		return err
 	}
@@ -269,11 +280,14 @@ func (l *logVerifier) segments() error {
 			}
 			continue
 		}
+
 		ext := l.k.extent(l.id, base)
-		if ext.limit = ext.next; i+1 < len(l.bases) && ext.all() {
+		ext.limit = ext.next
+		if i+1 < len(l.bases) && ext.all() {
 			ext.limit = l.bases[i+1]
 		}
-		if known && (ext.above == "" || ext.durable > 0) && (l.s == nil || base <= l.s.segment) { // recovery judges later ones
+		// Segments above the checkpoint need not follow one another, because recovery decides about them.
+		if known && (ext.above == "" || ext.durable > 0) && (l.s == nil || base <= l.s.segment) {
 			if err := l.follows(name, next, base); err != nil {
 				return err
 			}
@@ -281,6 +295,7 @@ func (l *logVerifier) segments() error {
 		if l.plan != nil && !l.o.Online { // a running engine may have compacted it since
 			ext.final, _ = l.plan.RolledAt(base)
 		}
+
 		end, err := l.checkSegment(name, base, ext)
 		if isMissing(err) {
 			continue // deleted meanwhile
@@ -320,7 +335,8 @@ func segmentPath(dir string, base batch.Offset) string {
 // chain checks that the next segment is the one that this segment's seal names.
 func (l *logVerifier) chain(base, next batch.Offset) error {
 	h, ok, err := l.head(base)
-	if err != nil || !ok || h.end == next || l.rewritten(base) || l.rewritten(h.end) || l.meta && h.log != l.id { // another log's seal is already reported
+	// A seal of another log is skipped, because checkSegment has reported it.
+	if err != nil || !ok || h.end == next || l.rewritten(base) || l.rewritten(h.end) || (l.meta && h.log != l.id) {
 		return err
 	}
 	if l.has[fmt.Sprintf("%020d%s%s", base, logSuffix, swapSuffix)] {
@@ -380,6 +396,7 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 		}
 		return ""
 	}
+
 	for _, x := range []struct {
 		suffix string
 		entry  int64
@@ -390,6 +407,7 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 			}
 		}
 	}
+
 	log := &watched{Sink: l.sink, file: name}
 	if n := beside(sealSuffix); n != "" {
 		sealRun := *l.run
@@ -412,8 +430,11 @@ func (l *logVerifier) checkSegment(name string, base batch.Offset, ext extent) (
 			ext.prefixes, ext.sumSource = h.prefixes, "its seal"
 		}
 	}
+
+	// If the .log is corrupt, a comparison would blame the indexes, and advise removing the seal that proves the
+	// corruption.
 	index, timeIndex := beside(indexSuffix), beside(timeSuffix)
-	if log.corrupt { // the indexes would be blamed, with the advice to remove the seal
+	if log.corrupt {
 		index, timeIndex = "", ""
 	}
 	check, err := indexes{l.run}.openIndexCheck(index, timeIndex, base)

@@ -80,12 +80,14 @@ var sideSuffixes = []string{".seal", ".index", ".timeindex"}
 
 // PlanOf returns the repair steps for the findings, sorted by file name, and the findings that cannot be repaired.
 func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
-	corrupt := map[string]bool{} // segments, by path without suffix
+	// Find the segments whose .log is corrupt, by path without suffix. Their side files must stay (R2).
+	corrupt := map[string]bool{}
 	for _, f := range found {
 		if seg, ok := strings.CutSuffix(f.File, logSuffix); ok {
 			corrupt[seg] = true
 		}
 	}
+
 	planned := map[string]bool{}
 	add := func(file, why string) {
 		if !planned[file] {
@@ -93,6 +95,7 @@ func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
 			steps = append(steps, Step{File: file, Why: why})
 		}
 	}
+
 	for _, f := range found {
 		seg, side := segmentOf(f.File)
 		switch {

@@ -112,7 +112,8 @@ func (s *Snapshot) Quantile(q float64) time.Duration {
 	want := uint64(q * float64(s.Count))
 	var seen uint64
 	for i, c := range s.counts {
-		if seen += c; c > 0 && seen >= max(want, 1) {
+		seen += c
+		if c > 0 && seen >= max(want, 1) {
 			return lower(min(i+1, buckets-1))
 		}
 	}

@@ -20,8 +20,10 @@ func (c *Cleaner) Clean(dst []byte, b batch.Batch) ([]byte, Stats, error) {
 	if err := verify(b); err != nil {
 		return dst, Stats{}, err
 	}
+
 	st := Stats{Batches: 1, Records: int64(b.Count()), Bytes: int64(len(b))}
-	c.epoch, c.beginsEpoch = b.LeaderEpoch(), b.LeaderEpoch() != c.epoch
+	c.beginsEpoch = b.LeaderEpoch() != c.epoch
+	c.epoch = b.LeaderEpoch()
 	if b.BaseOffset() >= c.mapped {
 		return append(dst, b...), st.passed(), nil
 	}
@@ -29,6 +31,7 @@ func (c *Cleaner) Clean(dst []byte, b batch.Batch) ([]byte, Stats, error) {
 		dst, st = c.cleanControl(dst, b, st)
 		return dst, st, nil
 	}
+
 	plain, err := c.records(b)
 	if err == nil {
 		var v verdict
@@ -39,6 +42,8 @@ func (c *Cleaner) Clean(dst []byte, b batch.Batch) ([]byte, Stats, error) {
 		}
 		err = c.classify(b, err)
 	}
+
+	// A batch whose records cannot be read is kept whole, so that it does not block compaction.
 	if errors.Is(err, ErrUnreadable) {
 		st = Stats{Batches: 1, Records: int64(b.Count()), Bytes: int64(len(b)), Unreadable: 1}.passed()
 		c.markLive(b, st)
@@ -106,14 +111,20 @@ func (c *Cleaner) filter(b batch.Batch, plain []byte, st *Stats) (verdict, error
 	horizon, hasHorizon := c.ownHorizon(b)
 	s := filterState{plain: plain, dropAll: c.aborted(b), verdict: verdict{newest: math.MinInt64}}
 	s.expired = hasHorizon && c.past(b, horizon) && !c.undecided(b)
+
+	// Collect the records in windows, so that their lookups in the offset map can be prefetched together.
 	n, end := 0, 0
 	err := each(b, plain, func(r record) {
 		end += len(r.raw)
 		e := &c.window[n]
-		e.at, e.end, e.ms = b.BaseOffset()+batch.Offset(r.offsetDelta), end, b.BaseTimestamp()+r.stampDelta
-		e.keyed, e.tombstone = r.key != nil, r.tombstone
+		e.at = b.BaseOffset() + batch.Offset(r.offsetDelta)
+		e.end = end
+		e.ms = b.BaseTimestamp() + r.stampDelta
+		e.keyed = r.key != nil
+		e.tombstone = r.tombstone
 		e.digest = c.offsets.hash(r.key)
-		if n++; n == windowSize {
+		n++
+		if n == windowSize {
 			c.filterWindow(&s, n, st)
 			n = 0
 		}
@@ -122,6 +133,7 @@ func (c *Cleaner) filter(b batch.Batch, plain []byte, st *Stats) (verdict, error
 		return verdict{}, err
 	}
 	c.filterWindow(&s, n, st)
+
 	if s.count == b.Count() {
 		s.kept = plain
 		return s.verdict, nil
@@ -136,7 +148,7 @@ func (c *Cleaner) filterWindow(s *filterState, n int, st *Stats) {
 	c.offsets.prefetch(c.window[:n])
 	for i := range n {
 		e := &c.window[i]
-		if e.at >= c.mapped || !s.dropAll && c.retain(e, s.expired, st) {
+		if e.at >= c.mapped || (!s.dropAll && c.retain(e, s.expired, st)) {
 			s.count++
 			s.tombstones = s.tombstones || e.tombstone
 			s.newest = max(s.newest, e.ms)
@@ -172,8 +184,8 @@ func deleteHorizon(b batch.Batch) (ms int64, ok bool) {
 	return b.BaseTimestamp(), b.Attributes()&deleteHorizonBit != 0
 }
 
-// ownHorizon is deleteHorizon, unless no finished round has cleaned the batch. Its horizon then comes from another copy of
-// the log, and says nothing about how long the records that it deletes have been gone from this one (K10).
+// ownHorizon is like deleteHorizon, but ok is false if no finished round has cleaned the batch. Such a horizon comes
+// from another replica, and says nothing about how long the deleted records have been gone from this one (K10).
 func (c *Cleaner) ownHorizon(b batch.Batch) (ms int64, ok bool) {
 	ms, ok = deleteHorizon(b)
 	return ms, ok && b.NextOffset() <= c.round.Start
@@ -189,6 +201,7 @@ func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte,
 	if v.count == 0 {
 		return c.writeEmpty(dst, b, st)
 	}
+
 	horizon, stamped := deleteHorizon(b)
 	_, own := c.ownHorizon(b)
 	// A horizon implies that everything these tombstones delete is gone, so all of them must have been mapped.
@@ -200,6 +213,7 @@ func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte,
 	if v.count == b.Count() && !needsHorizon && !dropsHorizon {
 		return append(dst, b...), st.passed()
 	}
+
 	begin := len(dst)
 	dst = append(dst, b[:batch.HeaderSize]...)
 	h := batch.Batch(dst[begin:])
@@ -212,6 +226,7 @@ func (c *Cleaner) write(dst []byte, b batch.Batch, v verdict, st Stats) ([]byte,
 		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(v.newest))
 	}
 	binary.BigEndian.PutUint32(h[atCount:], uint32(v.count))
+
 	dst, err := c.round.Levels.Encode(dst, b.Codec(), v.kept)
 	if err != nil || len(dst)-begin-batch.Overhead > math.MaxInt32 {
 		panic(fmt.Sprintf("compact: cannot encode %d bytes of records within a limit of %d: %v", len(v.kept), c.limit, err))

@@ -61,8 +61,8 @@ type Round struct {
 	// Tracked reports whether a producer has not expired, so that KeepEmpty keeps its last batch. If it is nil, all have.
 	Tracked func(batch.ProducerID) bool
 
-	// KeepDeletes, unless nil, reports whether to keep a batch's tombstones or marker past their horizon, for a copy that
-	// has the older records but not these.
+	// KeepDeletes, unless nil, reports whether to keep a batch's tombstones or marker past their horizon. A replica
+	// may need them if it has the older records, but not this batch.
 	KeepDeletes func(batch.Batch) bool
 
 	Levels codec.Levels // compression levels for rewritten batches
@@ -113,7 +113,7 @@ type Cleaner struct {
 	live   map[batch.ProducerID]struct{} // producers whose current transaction has retained records and no marker yet
 
 	epoch       batch.Epoch // the leader epoch of the batch in Clean
-	beginsEpoch bool        // the batch before it had another
+	beginsEpoch bool        // the previous batch had another leader epoch
 
 	window  [windowSize]entry
 	plain   []byte // records of the batch, decompressed
@@ -176,6 +176,7 @@ func (c *Cleaner) Map(b batch.Batch) (more bool, err error) {
 	if b.BaseOffset() < c.next {
 		return false, fmt.Errorf("%w: a batch at offset %d after one that ends at %d", batch.ErrCorrupt, b.BaseOffset(), c.next)
 	}
+
 	c.next = b.NextOffset()
 	if b.NextOffset() <= c.round.Start {
 		return true, nil
@@ -184,6 +185,7 @@ func (c *Cleaner) Map(b batch.Batch) (more bool, err error) {
 		c.advance(b.NextOffset())
 		return !c.full, nil
 	}
+
 	plain, err := c.records(b)
 	if err == nil {
 		err = c.classify(b, each(b, plain, func(record) {})) // validate the whole batch before mapping any key

@@ -63,7 +63,7 @@
 //	    and a few bytes per concurrently open transaction.
 //	K7  A round with one free slot in the map makes progress: Mapped may lie inside a batch.
 //	K8  No marker is dropped while a record of its transaction is kept.
-//	K9  The first batch of each leader epoch keeps its header, so every copy derives the same epoch boundaries.
+//	K9  The first batch of each leader epoch keeps its header, so every replica derives the same epoch boundaries.
 //	K10 A delete horizon counts only below Start. The first round that cleans a batch replaces or removes the horizon
 //	    that it came with.
 //

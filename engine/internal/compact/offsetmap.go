@@ -83,7 +83,7 @@ func NewOffsetMap(sizeBytes int) (*OffsetMap, error) {
 	if total < 1 {
 		return nil, fmt.Errorf("offset map of %d bytes has no slot: give it at least %d", sizeBytes, SlotSize)
 	}
-	// Read cannot fail
+	// rand.Read cannot fail.
 	m := &OffsetMap{table: newTable(min(total, initialSlots)), maxSlots: total, long: sha256.New(), draw: func(p []byte) { _, _ = rand.Read(p) }}
 	m.draw(m.short[:saltSize])
 	return m, nil
@@ -135,7 +135,8 @@ func (m *OffsetMap) grow() bool {
 	if m.expected > int64(m.limit) && m.expected < int64(m.Cap()) {
 		size = min(size, int(float64(m.expected)/LoadFactor)+2*maxTail)
 	}
-	for size/growth > len(m.slots) { // so that the last step ends exactly there
+	// Work back from the final size, so that the last growth ends exactly there.
+	for size/growth > len(m.slots) {
 		size /= growth
 	}
 	larger := newTable(size)

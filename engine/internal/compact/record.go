@@ -45,6 +45,7 @@ func nextRecord(p []byte) (r record, rest []byte, ok bool) {
 	rest = body[n:]
 	r.raw = p[:len(p)-len(rest)]
 	r.attributes, body = body[0], body[1:n]
+
 	if r.stampDelta, body, ok = varint(body); !ok {
 		return r, nil, false
 	}
@@ -54,6 +55,7 @@ func nextRecord(p []byte) (r record, rest []byte, ok bool) {
 		return r, nil, false
 	}
 	r.offsetDelta = int32(d)
+
 	k, body, ok := varint(body)
 	if !ok || k < -1 || k > int64(len(body)) {
 		return r, nil, false

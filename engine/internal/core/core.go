@@ -138,7 +138,7 @@ func (s *State) Drop() { s.blocked |= Closed | Dropped }
 
 // TryLock acquires the locks in l. It fails if one is held or conflicts with a request for exclusive access.
 func (s *State) TryLock(l Locks) bool {
-	if s.Dropped() && l != WriteBehindLock || s.held&l != 0 || l&exclusiveLocks != 0 && s.exclusive > 0 {
+	if (s.Dropped() && l != WriteBehindLock) || s.held&l != 0 || (l&exclusiveLocks != 0 && s.exclusive > 0) {
 		return false
 	}
 	s.held |= l

@@ -61,7 +61,7 @@ type Digest struct {
 type Log struct {
 	// Scan calls f with at least the verified batches that overlap the Range, in order, until f fails.
 	Scan    func(f func(batch.Batch) error) error
-	Aborted func(batch.Batch) bool // of a transactional batch; needed only for a table
+	Aborted func(batch.Batch) bool // reports whether a transactional batch was aborted; needed only for a table
 	// Open is the first offset of a transaction that the replica has not seen the end of, or batch.NoOffset. Within a
 	// stable Range it is a difference, because it stops read_committed consumers.
 	Open batch.Offset
@@ -133,7 +133,7 @@ func (s *summer) addBatch(b batch.Batch) {
 
 // addRecords applies a batch to the table. The cleaner never changes an unreadable batch, so that counts as a whole.
 func (s *summer) addRecords(b batch.Batch, firstPass bool) error {
-	if !s.r.HasTable() || b.Control() || b.Transactional() && s.log.Aborted(b) {
+	if !s.r.HasTable() || b.Control() || (b.Transactional() && s.log.Aborted(b)) {
 		return nil
 	}
 	err := s.reader.Each(b, func(r compact.Record) {
@@ -168,7 +168,8 @@ type table struct {
 func (t *table) covers(key uint64) bool { return t.first <= key && key <= t.last }
 
 func (t *table) put(key, value uint64) {
-	for t.values[key] = value; len(t.values) > t.limit; {
+	t.values[key] = value
+	for len(t.values) > t.limit {
 		t.last = t.first + (t.last-t.first)/4*3
 		maps.DeleteFunc(t.values, func(key, _ uint64) bool { return key > t.last })
 	}

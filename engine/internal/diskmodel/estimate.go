@@ -9,11 +9,11 @@ import (
 type usage struct {
 	windows int
 	took    time.Duration
-	behind  time.Duration // of took: with a backlog that no plan explains
-	bytes   int64         // of batches
-	large   int64         // of bytes: see Group
-	written int64         // what the disk has to write for them, now or at write-back
-	growth  int64         // of the queue
+	behind  time.Duration // the part of took with a backlog that no plan explains
+	bytes   int64         // batch bytes
+	large   int64         // the part of bytes that is placed under any load
+	written int64         // bytes that the disk has to write for those batches, now or at write-back
+	growth  int64         // bytes by which the queue has grown
 }
 
 func (u *usage) add(v usage) {

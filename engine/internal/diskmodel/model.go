@@ -14,10 +14,10 @@ type Limits struct {
 // Group describes a flushed group commit.
 type Group struct {
 	Began, Ended time.Time
-	Bytes        int64 // of its batches
-	Large        int64 // of Bytes: in batches that are placed under any load (Model.Large)
-	Placed       int64 // of Bytes
-	Portions     int   // that were placed
+	Bytes        int64 // batch bytes
+	Large        int64 // the part of Bytes in batches that are placed under any load (Model.Large)
+	Placed       int64 // the part of Bytes that was placed
+	Portions     int   // the number of placed portions
 	Queued       int64 // bytes that wait for later groups
 	Absorbed     bool  // It belongs to a burst that the commit log absorbs.
 }
@@ -60,9 +60,10 @@ type Model struct {
 	writeOnce  int64 // see New
 	configured Limits
 
-	began, ended time.Time     // of the current window, and of its last group
-	queued       int64         // when the window began
-	fastest      time.Duration // of all groups
+	// began is when the current window began, and ended is when its last group ended.
+	began, ended time.Time
+	queued       int64         // bytes in the queue when the window began
+	fastest      time.Duration // the shortest duration of any group
 	absorbing    bool          // The last group was Absorbed.
 	window       usage
 	estimate     estimate
@@ -105,7 +106,7 @@ func (m *Model) Fastest() time.Duration { return m.fastest }
 // Local reports whether the disk seems to be a local SSD, given the bytes per second that it takes in large groups. Unlike a
 // throttled volume, it writes to one file much faster than it writes and syncs many.
 func (m *Model) Local(speed float64) bool {
-	return m.configured.Throughput == 0 && (speed > fastestVolume || speed > fastDisk && m.fastest < fastestVolumeFlush)
+	return m.configured.Throughput == 0 && (speed > fastestVolume || (speed > fastDisk && m.fastest < fastestVolumeFlush))
 }
 
 // Large reports whether a batch of n bytes is placed under any load.
@@ -181,19 +182,32 @@ func (m *Model) Observe(g Group) bool {
 	if g.Bytes >= HeavyGroup {
 		m.syncCost.observe(g)
 	}
-	if g.Began.Sub(m.ended) > noticeAfter { // the load has paused
-		m.began, m.queued, m.window, m.estimate.backlog, m.limited = g.Began, 0, usage{}, usage{}, 0
-		m.recent, m.lasting, m.status.Needed = demand{}, demand{}, 0
+
+	// After a pause in the load, the window and the averages start afresh.
+	if g.Began.Sub(m.ended) > noticeAfter {
+		m.began = g.Began
+		m.queued = 0
+		m.window, m.estimate.backlog = usage{}, usage{}
+		m.limited = 0
+		m.recent, m.lasting = demand{}, demand{}
+		m.status.Needed = 0
 		m.plan.end()
 	}
-	m.ended, m.absorbing = g.Ended, g.Absorbed
+
+	m.ended = g.Ended
+	m.absorbing = g.Absorbed
 	m.window.add(m.usageOf(g))
-	if m.window.took = g.Ended.Sub(m.began); m.window.took < window {
+	m.window.took = g.Ended.Sub(m.began)
+	if m.window.took < window {
 		return false
 	}
-	m.window.windows, m.window.growth = 1, g.Queued-m.queued
+
+	m.window.windows = 1
+	m.window.growth = g.Queued - m.queued
 	m.endWindow(g.Ended)
-	m.began, m.queued, m.window = g.Ended, g.Queued, usage{}
+	m.began = g.Ended
+	m.queued = g.Queued
+	m.window = usage{}
 	return true
 }
 
@@ -231,7 +245,7 @@ func (m *Model) endWindow(now time.Time) {
 	} else {
 		m.limited = max(m.limited-w.took, 0)
 	}
-	if m.limited == noticeAfter || m.limited > 0 && m.status.Needed > 0 {
+	if m.limited == noticeAfter || (m.limited > 0 && m.status.Needed > 0) {
 		s.Needed = max(int64(m.lasting.throughput()/plannedShare), 1)
 		switch {
 		case m.plan.over: // the average may lag behind the load that has started the plan

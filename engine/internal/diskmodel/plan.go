@@ -128,12 +128,12 @@ func (p *plan) choose(l Limits, d demand, writeOnce int64, perSecond float64) {
 	for _, x := range p.order {
 		rate, batchRate, batchBytes := x.bytes*perSecond, x.batches*perSecond, x.bytes/x.batches
 
-		// Is the disk still short of throughput? Switching back costs I/O, so that takes some to spare.
-		room := plannedShare * throughput
+		// Is the disk still short of throughput? Switching a log back costs I/O, so that requires spare throughput.
+		available := plannedShare * throughput
 		if x.once {
-			room -= settledShare * throughput
+			available -= settledShare * throughput
 		}
-		short := d.load+secondWrites+min(mostTurns, p.turns)*portionOverhead > room
+		short := d.load+secondWrites+min(mostTurns, p.turns)*portionOverhead > available
 
 		// Would turns save this log's second writes? Small batches and portions are never placed, and large ones always.
 		smallBatches := batchBytes < float64(LeastBatch(writeOnce))

@@ -9,9 +9,9 @@ import "time"
 // follows. Groups with few syncs give the cost of a byte. What the others take beyond that is the cost of their portions.
 type syncCost struct {
 	perByte  float64   // nanoseconds; moving average
-	samples  int       // of perByte, up to averaged
+	samples  int       // samples in perByte, at most averaged
 	average  float64   // the result; moving average
-	measured time.Time // when average was
+	measured time.Time // when average was last updated
 }
 
 func (c *syncCost) observe(g Group) {

@@ -56,7 +56,7 @@ func (h *History) Restore(entries []Entry) (ok bool) {
 // newer than the last, is ignored.
 func (h *History) Add(e batch.Epoch, at batch.Offset) {
 	n := len(h.entries)
-	if e < 0 || n > 0 && e <= h.entries[n-1].Epoch {
+	if e < 0 || (n > 0 && e <= h.entries[n-1].Epoch) {
 		return
 	}
 	for n > 0 && h.entries[n-1].Start >= at { // that epoch has no records left

@@ -1,5 +1,5 @@
-// Package erased is the record of what compaction has removed from a copy of a log, and the rule by which one copy
-// continues from another. The batches that survive cannot tell either. The package does no I/O.
+// Package erased records what compaction has removed from a replica of a log, and holds the rule by which one
+// replica continues from another. The batches that survive reveal neither. The package does no I/O.
 //
 //	           Deletes                     Compacted
 //	leader  ├─────┼───────────────────────────┼──────────────┤
@@ -10,8 +10,8 @@
 //
 //	X1  A record is durable before the removal that it describes, and before a batch that follows such a removal is
 //	    received. It may therefore overstate what is missing, but never understates it.
-//	X2  A copy with records passes no missing offset of a leader whose Deletes is above its end, unless it has received
-//	    all its records from that leader, and the leader has removed no tombstone or marker since.
+//	X2  A replica with records passes no missing offset of a leader whose Deletes is above its end, unless it has
+//	    received all its records from that leader, and the leader has removed no tombstone or marker since.
 //	X3  All offsets were committed, so a log that ends below one of them lacks committed records.
 //
 // Leader epochs need no record, because the cleaner keeps the header of each epoch's first batch (compact.K9).
@@ -33,13 +33,16 @@ type Source struct {
 	Removals int64       // the leader's Record.Removals
 }
 
-// Record is one copy's record. The zero value is that of a log that was never compacted.
+// Record is one replica's record. The zero value is that of a log that was never compacted.
 type Record struct {
 	Offsets
-	Removals int64  // how often this copy has lost tombstones or markers; a later round may remove some below Deletes
-	Source   Source // the last that it inherited from
+	// Removals counts how often this replica has lost tombstones or markers. Deletes alone cannot show that, because
+	// a later round may remove some below it.
+	Removals int64
+	// Source is the leader's state from which the replica has last inherited.
+	Source Source
 
-	Stale    bool         // the copy must be replaced
+	Stale    bool         // the replica must be replaced
 	Required batch.Offset // the end that its replacement must reach
 }
 
@@ -52,21 +55,22 @@ func (r Record) Raise(o Offsets) Record {
 	return r
 }
 
-// Inherit returns the record of a copy that continues from a log with the given offsets.
+// Inherit returns the record of a replica that continues from a log with the given offsets.
 func (r Record) Inherit(o Offsets, from Source) Record {
 	r = r.Raise(o)
 	r.Source = from
 	return r
 }
 
-// MarkStale returns the record of a copy that must be replaced by one that reaches required.
+// MarkStale returns the record of a replica that must be replaced by one that reaches required.
 func (r Record) MarkStale(required batch.Offset) Record {
 	r.Stale, r.Required = true, max(r.Required, required)
 	return r
 }
 
-// Complete returns the record of a copy that is known to have all committed records, and ends at end. An offset is above
-// that only after an unclean election, and the offsets in between are then assigned again.
+// Complete returns the record of a replica that is known to have all committed records, and ends at end. It lowers
+// the offsets to end. They exceed it only after an unclean election, and the offsets in between are then assigned
+// again.
 func (r Record) Complete(end batch.Offset) Record {
 	r.Offsets = Offsets{min(r.Compacted, end), min(r.Deletes, end), min(r.Producers, end)}
 	r.Stale, r.Required = false, 0
@@ -76,13 +80,14 @@ func (r Record) Complete(end batch.Offset) Record {
 // Short reports whether a log that ends at end is known to lack committed records (X3).
 func (r Record) Short(end batch.Offset) bool { return end < max(r.Compacted, r.Deletes, r.Required) }
 
-// MayRemove reports whether the tombstones or the marker of a batch that ends at next may be removed, if every copy has
-// reached replicated. While a copy is still below Deletes, any removal would make it start over (X2).
+// MayRemove reports whether the tombstones or the marker of a batch that ends at next may be removed, if every
+// replica has reached the offset replicated. While a replica is still below Deletes, any removal would make it start
+// over (X2).
 func (r Record) MayRemove(next, replicated batch.Offset) bool {
 	return max(next, r.Deletes) <= replicated
 }
 
-// Step is what a copy must do before it receives its leader's next batches.
+// Step is what a replica must do before it receives its leader's next batches.
 type Step uint8
 
 // The steps.
@@ -92,7 +97,8 @@ const (
 	StartOver      // it must be replaced by an empty log
 )
 
-// Resume returns the Step of a copy with the offsets [start, end). The leader must have read its record after the batches.
+// Resume returns the Step of a replica with the offsets [start, end). The leader must have read its record after the
+// batches.
 func (r Record) Resume(leader Offsets, from Source, start, end batch.Offset) Step {
 	missed := leader.Deletes > end && r.Source != from
 	switch {

@@ -34,8 +34,8 @@ type content struct {
 	n    int // entries
 	name string
 
-	entry int      // bytes of one
-	sums  []uint32 // of every sumEntries entries, as Open found them
+	entry int      // bytes in one entry
+	sums  []uint32 // one checksum for every sumEntries entries, as Open found them
 }
 
 // sumEntries is how many entries share a checksum. The kernel may evict a mapped page and load it again from a disk
@@ -127,7 +127,8 @@ func (x *Files) check(b Bounds) (err error) {
 	err = disk.Guard(func() { // the closure's result is valid only if nothing faulted
 		x.offsets.takeSums()
 		x.times.takeSums()
-		if bad = x.checkShape(b); bad == nil && b.Sums != nil {
+		bad = x.checkShape(b)
+		if bad == nil && b.Sums != nil {
 			bad = x.checkSums(*b.Sums)
 		}
 	})
@@ -229,9 +230,11 @@ func (x *Files) FloorTime(ms int64) (pos int64, err error) {
 // It skips corrupt entries. Errors: disk.ErrFault, ErrCorrupt.
 func (x *Files) NextPosition(pos int64) (next int64, ok bool, err error) {
 	err = disk.Guard(func() {
-		for from := 0; from < x.offsets.n && !ok; { // a corrupt entry can end a search early, so search again behind it
+		// A corrupt entry can end a search early, so search again after it.
+		for from := 0; from < x.offsets.n && !ok; {
 			i := from + sort.Search(x.offsets.n-from, func(i int) bool { return x.pos(from+i) >= pos })
-			if ok = i < x.offsets.n && x.offsets.intact(i); ok {
+			ok = i < x.offsets.n && x.offsets.intact(i)
+			if ok {
 				next = x.pos(i)
 			}
 			from = i - i%sumEntries + sumEntries
@@ -245,7 +248,8 @@ func (x *Files) NextPosition(pos int64) (next int64, ok bool, err error) {
 func (x *Files) Ceiling(offset batch.Offset, pos int64) (e Entry, ok bool) {
 	err := disk.Guard(func() {
 		i := sort.Search(x.offsets.n, func(i int) bool { return x.last(i) >= offset && x.pos(i) >= pos })
-		if ok = i < x.offsets.n && x.offsets.intact(i); ok {
+		ok = i < x.offsets.n && x.offsets.intact(i)
+		if ok {
 			e = Entry{x.last(i), x.pos(i)}
 		}
 	})

@@ -43,6 +43,7 @@ func ParseHeap(b []byte, base batch.Offset, size int64, next batch.Offset) (x He
 	if len(b) < heapHeader {
 		return x, nil, fmt.Errorf("%w: an index of %d bytes", ErrCorrupt, len(b))
 	}
+
 	var v [7]int64
 	for i := range v {
 		v[i] = int64(binary.LittleEndian.Uint64(b[8*i:]))
@@ -55,6 +56,7 @@ func ParseHeap(b []byte, base batch.Offset, size int64, next batch.Offset) (x He
 		return Heap{}, nil, fmt.Errorf("%w: the index of segment %d has %d entries in %d bytes and ends at byte %d of %d",
 			ErrCorrupt, base, n, len(b), x.indexed, size)
 	}
+
 	last := entry{}
 	for i := range n {
 		if i%chunkEntries == 0 {
@@ -64,12 +66,13 @@ func ParseHeap(b []byte, base batch.Offset, size int64, next batch.Offset) (x He
 			x.chunks = append(x.chunks, &chunk{newest: int64(binary.LittleEndian.Uint64(b))})
 			b = b[8:]
 		}
+
 		if len(b) < 8 {
 			return Heap{}, nil, fmt.Errorf("%w: entry %d is truncated", ErrCorrupt, i)
 		}
 		e := entry{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])}
 		b = b[8:]
-		if i > 0 && (e.last <= last.last || e.pos <= last.pos) || int64(e.pos) >= size || base+batch.Offset(e.last) >= next {
+		if (i > 0 && (e.last <= last.last || e.pos <= last.pos)) || int64(e.pos) >= size || base+batch.Offset(e.last) >= next {
 			return Heap{}, nil, fmt.Errorf("%w: entry %d of segment %d, offset %d at byte %d", ErrCorrupt, i, base, e.last, e.pos)
 		}
 		x.n++

@@ -70,6 +70,8 @@ func (f Dir) moveEntries(to string) error {
 			return err
 		}
 	}
+
+	// Collect the entries in the subdirectory, durably, and only then give that the destination's name.
 	moving := In(f.FS, f.Path, movingDir)
 	if err := f.FS.MkdirAll(moving.Path); err != nil {
 		return err
@@ -85,6 +87,7 @@ func (f Dir) moveEntries(to string) error {
 	if err := errors.Join(moving.Sync(), f.Sync()); err != nil {
 		return err
 	}
+
 	err = f.FS.Rename(moving.Path, to)
 	if errors.Is(err, syscall.EXDEV) {
 		return fmt.Errorf("%w; %s is on another file system: remove that link or mount", err, path.Dir(to))

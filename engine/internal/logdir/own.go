@@ -120,7 +120,8 @@ func (f Dir) Delete() error {
 			own = append(own, e.Name)
 		}
 	}
-	if i := slices.Index(own, MetaFile); i >= 0 { // last, because it identifies the others after an interruption
+	// log.meta goes last, because it identifies the other files after an interruption.
+	if i := slices.Index(own, MetaFile); i >= 0 {
 		own = append(slices.Delete(own, i, i+1), MetaFile)
 	}
 	for _, name := range own {

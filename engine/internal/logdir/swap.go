@@ -80,7 +80,7 @@ func (f Dir) installSwap(base batch.Offset, following []batch.Offset) error {
 		return err
 	}
 	name := f.File(base)
-	// an earlier attempt may have renamed it
+	// An earlier attempt may have renamed the file already.
 	if err := f.FS.Rename(name+swapSuffix, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -77,7 +77,8 @@ func (r *Snapshot) parseAborted(b []byte) (rest []byte, err error) {
 		return nil, fmt.Errorf("segment count truncated to %d bytes", len(b))
 	}
 	n := int64(binary.LittleEndian.Uint32(b))
-	if b = b[4:]; n > int64(len(b)/unsealedSize) {
+	b = b[4:]
+	if n > int64(len(b)/unsealedSize) {
 		return nil, fmt.Errorf("%d segments in %d bytes", n, len(b))
 	}
 	for range n {

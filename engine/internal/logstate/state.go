@@ -2,8 +2,8 @@
 // transactions, and leader epochs (engine.E9). The state is built by applying batches in order. A snapshot file saves
 // it, so that opening a log reads only the headers of later batches.
 //
-// The package knows nothing of appends or flushes: the owner of a State guards it and tracks the offset it covers. Only
-// the snapshot file does I/O.
+// The package knows nothing of appends or flushes: the owner of a State guards it and tracks the offset it covers.
+// Only the snapshot file, Point.Matches and Walk do I/O.
 package logstate
 
 import (
@@ -121,7 +121,7 @@ func (m *State) LastStable(high batch.Offset) batch.Offset {
 // Trim discards state that matters only below the log start offset.
 func (m *State) Trim(start batch.Offset) {
 	m.Epochs.TrimTo(start)
-	m.Txns.Settle(start)
+	m.Txns.Prune(start)
 }
 
 // ExpireProducers removes producers that have been idle for the given time and have no open transaction.

@@ -16,9 +16,9 @@ type Source struct {
 	Dir      string
 	Base     batch.Offset
 	Log      io.ReaderAt
-	Size     int64         // of the .log, below 2^31 bytes
+	Size     int64         // bytes of the .log, below 2^31
 	Interval int64         // index interval in bytes; below 1 it is index.DefaultInterval
-	LogID    uint64        // of the log
+	LogID    uint64        // the log's ID
 	End      batch.Offset  // first offset of the segment that follows
 	Aborted  []txn.Aborted // the transactions whose abort markers it holds
 	Limit    Limiter       // may be nil
@@ -41,6 +41,7 @@ func Build(d disk.FS, s Source) (Header, error) {
 	if err != nil {
 		return Header{}, err
 	}
+
 	var all scanned
 	if s.Draft != nil {
 		all, err = s.Draft.scan(s, w)
@@ -58,6 +59,8 @@ func Build(d disk.FS, s Source) (Header, error) {
 		w.Abort()
 		return Header{}, fmt.Errorf("%s: %w", log, err)
 	}
+
+	// The seal holds the checksums of the other side files, so it is installed last (L1).
 	if h.Index, err = w.Commit(all.tracker); err != nil {
 		return Header{}, err
 	}

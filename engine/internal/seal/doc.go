@@ -55,5 +55,5 @@
 //	    synced and the indexes are in place.
 //	L2  Build seals only a .log that consists entirely of valid batches with increasing offsets.
 //	L3  Verify reports every changed bit of the .log, the indexes or the seal, and has no false positives.
-//	L4  Memory is bounded by 1 MiB of the .log plus the largest batch.
+//	L4  The bytes of the .log in memory are bounded by 2 MiB, or by the largest batch plus 1 MiB if that is more.
 package seal

@@ -106,6 +106,7 @@ func parse(b []byte, base batch.Offset) (Header, error) {
 		return Header{}, fmt.Errorf("%w: unsupported version %d with %d-byte blocks; this release reads version %d with %d-byte blocks",
 			ErrCorrupt, v, size, version, BlockSize)
 	}
+
 	h := Header{
 		Base: batch.Offset(le.Uint64(b[16:])), Next: batch.Offset(le.Uint64(b[24:])), Size: int64(le.Uint64(b[32:])),
 		Newest:   index.Stamp{Time: int64(le.Uint64(b[40:])), Base: batch.Offset(le.Uint64(b[48:])), Pos: int64(le.Uint64(b[56:]))},
@@ -118,6 +119,7 @@ func parse(b []byte, base batch.Offset) (Header, error) {
 			TimesCRC: le.Uint32(b[96:])},
 		Aborted: txn.Sum{Entries: le.Uint32(b[128:]), CRC: le.Uint32(b[132:])},
 	}
+
 	switch {
 	case h.Base != base:
 		return Header{}, fmt.Errorf("%w: it seals segment %d, not %d", ErrCorrupt, h.Base, base)

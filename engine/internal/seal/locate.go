@@ -31,11 +31,12 @@ func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (f
 		last, was = block, n == len(b) && t.Matches(block, b)
 		return was
 	}}
-	return l.touched(lo, hi)
+	return l.locate(lo, hi)
 }
 
-// touched is Locate.
-func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from, to int64) {
+// locate implements Locate.
+func (l *locator) locate(lo, hi int64) (first, next batch.Offset, from, to int64) {
+	// Walk the headers from an indexed batch before the range. That gives exact offsets if all of them are intact.
 	first, next = l.h.Base, l.h.Next
 	pos, found := l.floor(lo), false
 	for pos < hi {
@@ -50,11 +51,14 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset, from, to int6
 		case !found:
 			first, from, found = h.BaseOffset(), pos, true
 		}
-		if pos += size; pos >= hi {
+		pos += size
+		if pos >= hi {
 			return first, h.NextOffset(), from, pos
 		}
 	}
-	for l.x != nil { // the walk stopped early, so use the next indexed batch with an intact header
+
+	// The walk has met a corrupt header, so end the range at the next indexed batch whose header is intact.
+	for l.x != nil {
 		at, ok, err := l.x.NextPosition(hi)
 		if !ok || err != nil {
 			break

@@ -166,11 +166,13 @@ func (s *stream) next(base, after batch.Offset) (batch.Batch, error) {
 	if n > left {
 		return nil, fmt.Errorf("%w: at byte %d: batch of %d bytes, but only %d remain", ErrCorrupt, s.at, n, left)
 	}
+
 	h := batch.Batch(head)
 	if o, delta := h.BaseOffset(), int64(h.LastOffsetDelta()); o < after || delta < 0 || int64(o-base) > math.MaxInt32-delta {
 		return nil, fmt.Errorf("%w: at byte %d: invalid base offset %d or last offset delta %d in segment %d, want offsets from %d",
 			ErrCorrupt, s.at, o, delta, base, after)
 	}
+
 	if n > maxBatch {
 		return nil, fmt.Errorf("at byte %d: batch of %d bytes exceeds the limit of %d for sealing", s.at, n, maxBatch)
 	}

@@ -126,6 +126,7 @@ func (v *verifier) sum(name string, want int64, crc uint32) error {
 	if size != want {
 		return fmt.Errorf("%w: %s has %d bytes, but the seal says %d", ErrCorrupt, name, size, want)
 	}
+
 	pool := buffers.Get().(*[]byte)
 	defer buffers.Put(pool)
 	var got uint32
@@ -175,7 +176,7 @@ func (v *verifier) log(indexed bool) error {
 	return nil
 }
 
-// blocks fills v.bad.
+// blocks compares every block with the table, and records the failures in v.bad.
 func (v *verifier) blocks(f disk.File) error {
 	pool := buffers.Get().(*[]byte)
 	defer buffers.Put(pool)
@@ -188,9 +189,11 @@ func (v *verifier) blocks(f disk.File) error {
 		if err != nil && !isCorruption(err) {
 			return err
 		}
+
 		for i := 0; i < len(p); i += BlockSize {
 			block, pos := p[i:min(i+BlockSize, len(p))], at+int64(i)
-			if err != nil { // the large read failed, so find the unreadable blocks
+			// If the large read has failed, read each block alone to find the unreadable ones.
+			if err != nil {
 				if one := readFull(f, block, pos); one != nil {
 					if !isCorruption(one) {
 						return one
@@ -227,7 +230,7 @@ func (v *verifier) ranges(name string, f disk.File, indexed bool) {
 			i++
 		}
 		lo, hi := int64(from)*BlockSize, min(int64(i+1)*BlockSize, v.h.Size)
-		first, next, _, _ := l.touched(lo, hi)
+		first, next, _, _ := l.locate(lo, hi)
 		v.report(Corruption{Path: name, Lo: lo, Hi: hi, First: first, Next: next,
 			Err: fmt.Errorf("%s at byte %d: %w", name, lo, v.bad[from])})
 	}

@@ -19,7 +19,6 @@
 // # How the engine uses it
 //
 //	batch flushed         a, aborted := table.Update(b); if aborted, the last segment's index.Add(a)
-//	high watermark moved  table.Settle(high), to discard decided transactions
 //	read_committed fetch  upper = min(upper, max(start, table.Stable(high))); then, from the segment that holds
 //	                      from: dst, done = index.Collect(dst, from, upper), until done
 //	roll                  also when index.Full(); the new segment gets its own index
@@ -29,7 +28,7 @@
 //	                      ParseIndex, then Update with the later batches
 //	open, no snapshot     Update with every batch in order; each entry goes to its marker's segment
 //	truncate              the same with the remaining batches, because a Table cannot roll back
-//	trim                  table.Settle(start); an older transaction stays open, so Stable may be below start
+//	trim                  table.Prune(start); an older transaction stays open, so Stable may be below start
 //	compaction            a new segment's entries are those of the replaced segments, concatenated
 //
 // Update reads only the header of a data batch, but needs the first record of a control batch, so a header scan reads

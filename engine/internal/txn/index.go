@@ -15,9 +15,9 @@ const MaxAborted = 1 << 20
 // Aborted is an aborted transaction. Consumers must skip its producer's transactional records in [First, Last).
 type Aborted struct {
 	ProducerID batch.ProducerID
-	First      batch.Offset // of its first record, possibly in an earlier segment
-	Last       batch.Offset // of the marker
-	LastStable batch.Offset // after this marker, ignoring the high watermark
+	First      batch.Offset // the offset of its first record, possibly in an earlier segment
+	Last       batch.Offset // the offset of its marker
+	LastStable batch.Offset // the last stable offset after that marker, ignoring the high watermark
 }
 
 // Index lists the aborted transactions whose markers are in one segment. The zero value is empty. An Index that no
@@ -26,9 +26,9 @@ type Index struct {
 	entries []Aborted // T4
 }
 
-// Add appends an entry, and keeps LastStable from decreasing: an entry that was rebuilt after a trim counts an open
-// transaction from its first remaining record, and one from a snapshot's state from its beginning. It panics if the entry
-// violates T4 otherwise.
+// Add appends an entry. It raises the entry's LastStable if that would decrease, which can happen after a trim: a
+// rebuilt entry counts an open transaction from its first remaining record, while an entry derived from a snapshot
+// counts it from its true beginning. Add panics if the entry violates T4 in any other way.
 func (x *Index) Add(a Aborted) {
 	a.LastStable = max(a.LastStable, x.last().LastStable)
 	if !a.follows(x.last()) {

@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Lookup returns a function that reports whether a transactional batch belongs to one of the aborted transactions. It
-// sorts and keeps all.
+// Lookup returns a function that reports whether a transactional batch belongs to one of the aborted transactions.
+// It sorts the slice in place, and retains it.
 func Lookup(all []Aborted) func(batch.Batch) bool {
 	order := func(a, b Aborted) int {
 		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), cmp.Compare(a.First, b.First))

@@ -94,7 +94,7 @@ func (h *history) step() {
 		h.trim()
 	default:
 		h.settled = h.boundary(h.settled)
-		h.table.Settle(h.settled)
+		h.table.Prune(h.settled)
 		h.tracef("settled %d", h.settled)
 	}
 	h.checkStable()

@@ -48,6 +48,7 @@ func Parse(b []byte, next batch.Offset) (t Table, rest []byte, err error) {
 	if ended > MaxDecided || open*openSize+ended*decidedSize > int64(len(b)) {
 		return t, nil, fmt.Errorf("%w: %d open and %d decided transactions in %d bytes", ErrCorrupt, open, ended, len(b))
 	}
+
 	if open > 0 {
 		t.of = make(map[batch.ProducerID]*node, open)
 	}
@@ -60,6 +61,7 @@ func Parse(b []byte, next batch.Offset) (t Table, rest []byte, err error) {
 		t.open(o)
 		b = b[openSize:]
 	}
+
 	before := decided{-1, -1}
 	for range ended {
 		d := decided{batch.Offset(binary.LittleEndian.Uint64(b)), batch.Offset(binary.LittleEndian.Uint64(b[8:]))}

@@ -13,7 +13,7 @@ import (
 // The Table itself accepts whatever is in the log.
 const MaxOpen = 1 << 16
 
-// MaxDecided is the number of decided transactions kept until Settle, at 16 bytes each. Beyond it the older half are
+// MaxDecided is the number of decided transactions kept until Prune, at 16 bytes each. Beyond it the older half are
 // merged (T2).
 const MaxDecided = 1 << 10
 
@@ -157,8 +157,8 @@ func (t *Table) FirstOpen() (first batch.Offset, ok bool) {
 	return t.oldest.First, true
 }
 
-// Stable returns the last stable offset for a high watermark (T2). high must not be below a value passed to Settle.
-// After a trim the result may be below the log start offset. It takes logarithmic time in the markers since Settle.
+// Stable returns the last stable offset for a high watermark (T2). high must not be below a value passed to Prune.
+// After a trim the result may be below the log start offset. It takes logarithmic time in the markers since Prune.
 func (t *Table) Stable(high batch.Offset) batch.Offset {
 	stable := high
 	if t.oldest != nil {
@@ -170,9 +170,9 @@ func (t *Table) Stable(high batch.Offset) batch.Offset {
 	return stable
 }
 
-// Settle discards the transactions decided below high; the high watermark must not fall below it afterwards. Calling it
+// Prune discards the transactions decided below high; the high watermark must not fall below it afterwards. Calling it
 // is optional, within the limits of T2.
-func (t *Table) Settle(high batch.Offset) {
+func (t *Table) Prune(high batch.Offset) {
 	t.decided = slices.Delete(t.decided, 0, t.undecided(high))
 }
 

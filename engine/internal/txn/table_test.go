@@ -68,7 +68,7 @@ func (l *player) play(step string) string {
 	id := batch.ProducerID(n)
 	if op == "high" {
 		l.high = batch.Offset(n)
-		l.Settle(l.high)
+		l.Prune(l.high)
 		return l.state(Aborted{}, false)
 	}
 	b := map[string]func() batch.Batch{
@@ -175,7 +175,7 @@ func TestOpenTransactionsAreListed(t *testing.T) {
 	}
 }
 
-// Without Settle, a Table stays bounded and errs only toward a lower last stable offset (T2).
+// Without Prune, a Table stays bounded and errs only toward a lower last stable offset (T2).
 func TestTableIsBoundedWithoutSettle(t *testing.T) {
 	var table Table
 	var begun []batch.Offset
@@ -204,7 +204,7 @@ func TestTableIsBoundedWithoutSettle(t *testing.T) {
 	if got := table.Stable(next); got != next {
 		t.Errorf("stable %d of %d", got, next)
 	}
-	if table.Settle(next); len(table.decided) != 0 {
+	if table.Prune(next); len(table.decided) != 0 {
 		t.Errorf("%d are kept", len(table.decided))
 	}
 }
@@ -252,7 +252,7 @@ func TestCommonPathAllocatesNothing(t *testing.T) {
 		if first, ok := table.FirstOpen(); !ok || first != 0 || table.Stable(500) != 0 || table.Len() != 1000 {
 			t.Errorf("first %d", first)
 		}
-		table.Settle(500)
+		table.Prune(500)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -294,6 +294,6 @@ func BenchmarkTransaction(b *testing.B) {
 			next++
 		}
 		table.Stable(next)
-		table.Settle(next)
+		table.Prune(next)
 	}
 }

@@ -20,7 +20,7 @@ type Round struct {
 	DeleteRetentionMs int64
 	KeepDeletes       bool                         // a replica is out of sync
 	Removable         func(next batch.Offset) bool // nil, or the batches that KeepDeletes does not apply to
-	Expired           func(batch.ProducerID) bool  // it has been idle for long; one with an open transaction stays anyway
+	Expired           func(batch.ProducerID) bool  // reports a long-idle producer; one with an open transaction stays anyway
 }
 
 // Compact returns what a round leaves of a log, and what it has erased. The next round starts at Compacted. Errors:
@@ -31,6 +31,7 @@ func Compact(log []batch.Batch, r Round) (kept []batch.Batch, gone erased.Offset
 	if end <= r.Cleaned {
 		return log, erased.Offsets{Compacted: r.Cleaned}, nil
 	}
+
 	tracked := func(id batch.ProducerID) bool { _, open := state.Txns.Of(id); return open || !r.Expired(id) }
 	c, err := compact.New(compact.Options{MapBytes: 64 * compact.SlotSize})
 	if err == nil {
@@ -49,13 +50,15 @@ func Compact(log []batch.Batch, r Round) (kept []batch.Batch, gone erased.Offset
 	if err != nil {
 		return nil, gone, err
 	}
+
 	var sum compact.Stats
 	for _, b := range log {
 		out, st, err := c.Clean(nil, b)
 		if err != nil {
 			return nil, gone, err
 		}
-		if sum.Add(st); len(out) > 0 {
+		sum.Add(st)
+		if len(out) > 0 {
 			kept = append(kept, out)
 		}
 	}

@@ -87,6 +87,7 @@ func killingFS(text string) (disk.FS, error) {
 	if _, err := path.Match(part[2], ""); err != nil {
 		return nil, fmt.Errorf("-die %q: %w", text, err)
 	}
+
 	var left atomic.Int64
 	left.Store(n)
 	return Around(disk.OS{}, func(c *Call, do func() error) error {
@@ -329,6 +330,7 @@ func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, bat
 	if err != nil {
 		return err
 	}
+
 	at := batch.NoOffset
 	for len(b) > 0 {
 		one, err := batch.First(b)
@@ -339,7 +341,7 @@ func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, bat
 		if err != nil {
 			return fmt.Errorf("log %s: %w", l.Name(), err)
 		}
-		if at == batch.NoOffset && one.BaseOffset() > from || at != batch.NoOffset && one.BaseOffset() != at {
+		if (at == batch.NoOffset && one.BaseOffset() > from) || (at != batch.NoOffset && one.BaseOffset() != at) {
 			return fmt.Errorf("log %s: batch at offset %d, want %d", l.Name(), one.BaseOffset(), max(at, from))
 		}
 		if each != nil {
@@ -348,6 +350,7 @@ func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, bat
 		at = one.NextOffset()
 		b = b[len(one):]
 	}
+
 	if at != batch.NoOffset && at != span.Next() {
 		return fmt.Errorf("log %s: the span ends at offset %d, but its last batch ends at %d", l.Name(), span.Next(), at)
 	}
