@@ -101,7 +101,7 @@ func (e *Engine) SetAside(name string) (kept string, err error) {
 	if diverged := replicaOf(l).Diverged(); diverged || !record.Stale {
 		return e.Control().RemoveLog(name, enginectl.Removal{Copy: enginectl.KeptCopy, Replaced: diverged})
 	}
-	if older := e.copies.pending(name); len(older) > 0 && l.EndOffset() < older[len(older)-1].required {
+	if older := e.copies.Pending(name); len(older) > 0 && l.EndOffset() < older[len(older)-1].Required {
 		_, err := e.Control().RemoveLog(name, enginectl.Removal{Replaced: true})
 		return older[len(older)-1].Dir, err
 	}
@@ -301,9 +301,9 @@ func (r Replica) By(epoch batch.Epoch) Replica { return r.ForEpoch(epoch) }
 //
 // Deprecated: the broker, its only user, now calls Engine.Control.
 func (r Replica) ConfirmVerified() {
-	for _, c := range r.log.l.e.copies.pending(r.log.l.name) {
+	for _, c := range r.log.l.e.copies.Pending(r.log.l.name) {
 		to := enginectl.NoCopy
-		if r.log.l.EndOffset() < c.required {
+		if r.log.l.EndOffset() < c.Required {
 			to = enginectl.KeptCopy
 		}
 		r.log.l.e.Control().SettleCopy(c.Dir, to)

@@ -38,10 +38,10 @@ type drop struct {
 // Drop durably deletes a log and its data, and its unsettled copies. Existing Spans stay readable until released, and queued
 // batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
-	for _, c := range e.copies.find(func(c *oldCopy) bool { return c.Log == name }) {
+	for _, c := range e.copies.Of(name) {
 		e.Control().SettleCopy(c.Dir, enginectl.NoCopy)
 	}
-	e.room.release(name)
+	e.reservations.Release(name)
 	return e.drop(name, "")
 }
 

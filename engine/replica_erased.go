@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/erased"
+	"github.com/streambus/streambus/engine/internal/setaside"
 )
 
 // Erased is the record of what compaction has removed from a log, or from the logs that it was copied from. A follower
@@ -52,17 +53,17 @@ func (r replicaControl) ConfirmComplete() {
 	r.ClearSuspect()
 	r.CompleteInitialSync()
 	l.clearDiverged()
-	l.e.room.filled(l.name)
+	l.e.reservations.ReplacementComplete(l.name)
 	was, ok := r.Erased()
 	end := l.EndOffset()
 	if !ok || was.Complete(end) == was {
 		return
 	}
-	if was.Short(end) && len(l.e.copies.pending(l.name)) > 0 {
+	if was.Short(end) && len(l.e.copies.Pending(l.name)) > 0 {
 		l.e.o.Logger.Warn("keeping the old copy of a log, because its replacement may lack its records; delete it when you no longer need it",
-			"log", l.name, "dir", l.e.copies.parent())
+			"log", l.name, "dir", l.e.copies.Path())
 	}
-	l.e.copies.replaced(l.name, was.Short(end))
+	l.e.copies.ReplacementComplete(l.name, was.Short(end))
 	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
 }
 
@@ -109,9 +110,14 @@ func (l *Log) loadErased(exists bool) error {
 			return err
 		}
 	}
-	for _, c := range l.e.copies.find(func(c *oldCopy) bool { return c.Log == l.name && c.required > 0 }) {
-		l.assumeErased(func(was Erased) Erased { was.Required = max(was.Required, c.required); return was })
-		l.e.room.expect(l.name, segmentBytes(l.e.copies.dir(&c)))
+	for _, c := range l.e.copies.Of(l.name) {
+		if c.Required > 0 {
+			l.assumeErased(func(was Erased) Erased {
+				was.Required = max(was.Required, c.Required)
+				return was
+			})
+			l.e.reservations.StartReplacement(l.name, setaside.SegmentBytes(l.e.copies.Dir(c)))
+		}
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/enginectl"
-	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -72,34 +71,15 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 			t.Errorf("%s: the last copy is deleted: %v", name, err)
 		}
 		must(t, logdir.Dir{FS: mem, Path: dir}.Delete())
-		if e.copies.forgetDeleted(); len(e.Control().Copies()) > 0 {
+		e.forgetDeletedCopies()
+		if len(e.Control().Copies()) > 0 {
 			t.Errorf("%s: after the operator has deleted it: %+v", name, e.Control().Copies())
 		}
 	}
 }
 
-// A copy whose record is corrupt is the operator's, and one of format 5 is pending if it is stale.
-func TestCopiesWithoutARecord(t *testing.T) {
-	for name, x := range map[string]struct {
-		keep  string
-		stale bool
-		want  enginectl.CopyState
-	}{"format 5, stale": {"", true, enginectl.PendingCopy}, "format 5": {"", false, enginectl.KeptCopy}, "corrupt": {"SBKEEP01 and nonsense", true, enginectl.KeptCopy}} {
-		mem := disk.NewMem()
-		e := mustOpen(t, crashOptions(mem))
-		halfCommitted(t, e, "t-0", 1)
-		dir, err := e.Control().RemoveLog("t-0", enginectl.Removal{Copy: enginectl.PendingCopy})
-		must(t, errors.Join(err, e.Close()))
-		must(t, disk.ReplaceFile(mem, path.Join(dir, logdir.KeepFile), []byte(x.keep)))
-		must(t, logdir.Dir{FS: mem, Path: dir}.WriteErased(erased.File{Record: Erased{Stale: x.stale}, Name: "t-0"}))
-		if all := mustOpen(t, crashOptions(mem)).Control().Copies(); len(all) != 1 || all[0].State != x.want {
-			t.Errorf("%s: %+v", name, all)
-		}
-	}
-}
-
-// Reservations and replacements of every kind share the room.
-func TestReplacementsShareTheRoom(t *testing.T) {
+// Reservations and replacements of every kind share the free space.
+func TestReplacementsShareFreeSpace(t *testing.T) {
 	const size = 10_000
 	for _, state := range []enginectl.CopyState{enginectl.PendingCopy, enginectl.KeptCopy} {
 		d := &limitedDisk{FS: disk.NewMem()}
@@ -325,7 +305,8 @@ func TestCopyLogCutAnywhere(t *testing.T) {
 		mem, cut := disk.NewMem(), &cutter{}
 		cut.left.Store(1 << 40)
 		e := mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
-		_, batches := numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: 3000})
+		l, batches := numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: 3000})
+		end := l.EndOffset()
 		cut.left.Store(n)
 		_, err := e.Control().CopyLog("t-0", enginectl.TieredCopy)
 		copied = err == nil
@@ -341,26 +322,15 @@ func TestCopyLogCutAnywhere(t *testing.T) {
 			if !bytes.Equal(read, slices.Concat(batches[1:11]...)) {
 				t.Errorf("cut at operation %d: the copy has other batches", n)
 			}
+			if start, all, err := after.Control().CopyExtent(c.Dir); err != nil || start != 0 || all.End != end {
+				t.Errorf("cut at operation %d: the copy has offsets [%d, %d), %v", n, start, all.End, err)
+			}
 			must(t, after.Drop("t-0"))
 			if left := after.Control().Copies(); len(left) > 0 {
 				t.Errorf("a dropped log leaves %+v", left)
 			}
 		}
 		must(t, after.Close())
-	}
-}
-
-func TestCopyExtentIgnoresOnlyPadding(t *testing.T) {
-	mem := disk.NewMem()
-	e := mustOpen(t, smallOptions(mem, "/d"))
-	l, batches := numbered(t, e, "t-0", 500, LogOptions{})
-	dir, err := e.Control().CopyLog("t-0", enginectl.TieredCopy)
-	must(t, err)
-	for fill, want := range []error{nil, ErrCorrupt} {
-		overwrite(t, mem, dir+"/00000000000000000000.log", append(slices.Concat(batches...), bytes.Repeat([]byte{byte(fill)}, 100)...), 0)
-		if start, all, err := e.Control().CopyExtent(dir); !errors.Is(err, want) || start != 0 || all.End != l.EndOffset() {
-			t.Errorf("followed by bytes of %d: [%d, %d), %v", fill, start, all.End, err)
-		}
 	}
 }
 

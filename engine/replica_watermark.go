@@ -68,7 +68,7 @@ func (w *watermarks) restore(l *Log) {
 	}
 	l.replica.high.Store(int64(high))
 	l.replica.unconfirmed = l.core.Flushed
-	w.e.copies.noteRecoveredEpoch(l)
+	w.e.copies.NoteRecoveredEpoch(l.name, l.epochBefore(l.core.Flushed))
 }
 
 // run writes the checkpoint at every interval, until the engine stops.
@@ -83,7 +83,7 @@ func (w *watermarks) run() {
 			return
 		case <-tick.C:
 			_ = w.write() // the volume reports the error, and the next tick retries
-			w.e.copies.forgetDeleted()
+			w.e.forgetDeletedCopies()
 		}
 	}
 }

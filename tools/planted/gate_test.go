@@ -66,11 +66,11 @@ var gate = []plan{
 		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed == enginectl.Prefix{})", "true"}}},
 	}},
 	{unit("broker/internal/cluster/decisions", "TestReassignmentWaitsForItsVerification"), []bug{ignoresVerifiedBrokers}},
-	{unit("engine", "TestReplacementsShareTheRoom"), []bug{
-		{"replacements do not count each other", []edit{{"engine/replica_setaside.go", "size+outstanding <= free", "size <= free"}}},
+	{unit("engine", "TestReplacementsShareFreeSpace"), []bug{
+		{"replacements do not count each other", []edit{{"engine/internal/setaside/reservations.go", "r.Bytes+outstanding <= available", "r.Bytes <= available"}}},
 	}},
 	{unit("engine", "TestCopyKnowsItsCommittedRecords"), []bug{
-		{"a copy that is the operator's is deleted", []edit{{"engine/replica_setaside.go", "c.Dir == dir && c.State.Unsettled()", "c.Dir == dir"}}},
+		{"a copy that is the operator's is deleted", []edit{{"engine/internal/setaside/copies.go", "c.Dir == dir && c.State.Unsettled()", "c.Dir == dir"}}},
 	}},
 	{unit("engine", "TestTruncationKeepsUnconfirmedRecords"), []bug{
 		{"a restarted replica truncates without a copy", []edit{{"engine/replica_setaside.go", "from >= unconfirmed ||", "from >= unconfirmed || true ||"}}},
