@@ -15,36 +15,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
-// Salvage is the loss that an operator accepts in order to open a damaged data directory (Options.Salvage).
-type Salvage = recovery.Salvage
-
-// RecoveryStep says what Open does with one log, or with the whole directory. FORMAT.md lists the cases.
-type RecoveryStep = recovery.Step
-
-// RecoveryPlan is what Open would do with a data directory.
-type RecoveryPlan struct {
-	Refusal      error            // why Open would fail
-	Offline      map[string]error // why OpenLog would fail, by name
-	Steps        []RecoveryStep   // logs that stay as they are have none
-	NeedsSalvage bool             // Salvage.CommitLog would let the engine start, or bring a log back
-}
-
-// PlanRecovery returns what Open would do with an unused data directory, and changes nothing. Errors: those of ctx, I/O
-// errors.
-func PlanRecovery(ctx context.Context, fsys disk.FS, dir string, s Salvage) (RecoveryPlan, error) {
-	p, err := recovery.Survey(ctx, recovery.Options{FS: fsys, Dir: dir, Salvage: s})
-	if err != nil {
-		return RecoveryPlan{}, err
-	}
-	plan := RecoveryPlan{Refusal: p.Refusal, Offline: map[string]error{}, Steps: p.Steps(), NeedsSalvage: p.NeedsSalvage()}
-	for _, l := range p.Logs {
-		if l.Err != nil {
-			plan.Offline[l.State.Name] = l.Err
-		}
-	}
-	return plan, nil
-}
-
 // recover plans the recovery of the data directory, builds the catalog from the plan, and applies it.
 func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	p, err := recovery.Survey(ctx, recovery.Options{
@@ -80,6 +50,11 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	return p, nil
 }
 
+// unmarkRunning makes the next start assume that unsynced writes may be lost.
+func (e *Engine) unmarkRunning() {
+	_ = recovery.UnmarkRunning(e.o.FS, e.o.Dir) // a file system that refuses this has to be mounted again, which has the same effect
+}
+
 // unflushedLogs are the logs that were unlogged at a crash. Checkpoints carry that from one run to the next.
 type unflushedLogs struct {
 	names    map[uint64]string // by log ID; read-only after recovery
@@ -105,13 +80,35 @@ func (e engineControl) ForgetUnflushed() {
 	}
 }
 
-// unmarkRunning makes the next start assume that unsynced writes may be lost.
-func (e *Engine) unmarkRunning() {
-	_ = recovery.UnmarkRunning(e.o.FS, e.o.Dir) // a file system that refuses this has to be mounted again, which has the same effect
+// PlanRecovery returns what Open would do with an unused data directory, and changes nothing. Errors: those of ctx, I/O
+// errors.
+func PlanRecovery(ctx context.Context, fsys disk.FS, dir string, s Salvage) (RecoveryPlan, error) {
+	p, err := recovery.Survey(ctx, recovery.Options{FS: fsys, Dir: dir, Salvage: s})
+	if err != nil {
+		return RecoveryPlan{}, err
+	}
+	plan := RecoveryPlan{Refusal: p.Refusal, Offline: map[string]error{}, Steps: p.Steps(), NeedsSalvage: p.NeedsSalvage()}
+	for _, l := range p.Logs {
+		if l.Err != nil {
+			plan.Offline[l.State.Name] = l.Err
+		}
+	}
+	return plan, nil
 }
 
-// RepairStep is one repair step of RepairLogDirs.
-type RepairStep = recovery.RepairStep
+// RecoveryPlan is what Open would do with a data directory.
+type RecoveryPlan struct {
+	Refusal      error            // why Open would fail
+	Offline      map[string]error // why OpenLog would fail, by name
+	Steps        []RecoveryStep   // logs that stay as they are have none
+	NeedsSalvage bool             // Salvage.CommitLog would let the engine start, or bring a log back
+}
+
+// RecoveryStep says what Open does with one log, or with the whole directory. FORMAT.md lists the cases.
+type RecoveryStep = recovery.Step
+
+// Salvage is the loss that an operator accepts in order to open a damaged data directory (Options.Salvage).
+type Salvage = recovery.Salvage
 
 // RepairLogDirs repairs the identity of the log directories in an unused data directory, as far as the checkpoint
 // records it. It rewrites a missing or corrupt log.meta, keeping the old file, and renames a renamed directory back. If
@@ -120,6 +117,9 @@ type RepairStep = recovery.RepairStep
 func RepairLogDirs(fsys disk.FS, dir string, dry bool) (steps []RepairStep, err error) {
 	return recovery.RepairDirs(fsys, dir, dry)
 }
+
+// RepairStep is one repair step of RepairLogDirs.
+type RepairStep = recovery.RepairStep
 
 // RepairCheckpoint replaces a missing or corrupt checkpoint with its copy, and keeps the old file. The data directory must be
 // unused. If the copy is unusable too, it rebuilds the checkpoint from the logs and the commit log. A log whose start was inside a
@@ -140,6 +140,20 @@ func RebuildCheckpoint(fsys disk.FS, dir string) error {
 // unreadable for other reasons counts as intact.
 func CheckpointIntact(fsys disk.FS, dir string) (intact bool, why error) {
 	return recovery.CheckpointIntact(fsys, dir)
+}
+
+// CommitFileBytes returns the size of the commit-log files in a data directory, or 0 if there are none. It serves tools
+// that open the directory without the broker's settings.
+func CommitFileBytes(fsys disk.FS, dir string) (size int64) {
+	entries, _ := fsys.ReadDir(path.Join(dir, logdir.CommitDir))
+	for _, x := range entries {
+		if f, err := fsys.Open(path.Join(dir, logdir.CommitDir, x.Name)); err == nil {
+			n, _ := f.Size()
+			size = max(size, n)
+			_ = f.Close() // read-only
+		}
+	}
+	return size
 }
 
 // ResetLostLog resets a log whose directory is missing. The log continues empty at its previous end offset, so that
@@ -179,20 +193,6 @@ func (e *Engine) ResetLostLog(name string) error {
 	delete(e.catalog.corrupt, s.ID)
 	e.catalog.mu.Unlock()
 	return nil
-}
-
-// CommitFileBytes returns the size of the commit-log files in a data directory, or 0 if there are none. It serves tools
-// that open the directory without the broker's settings.
-func CommitFileBytes(fsys disk.FS, dir string) (size int64) {
-	entries, _ := fsys.ReadDir(path.Join(dir, logdir.CommitDir))
-	for _, x := range entries {
-		if f, err := fsys.Open(path.Join(dir, logdir.CommitDir, x.Name)); err == nil {
-			n, _ := f.Size()
-			size = max(size, n)
-			_ = f.Close() // read-only
-		}
-	}
-	return size
 }
 
 // CheckNameAvailable returns nil if a log of that name could be created, and otherwise an error that names the

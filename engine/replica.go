@@ -10,41 +10,12 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/epochs"
-	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 	"github.com/streambus/streambus/engine/internal/volume"
 )
-
-// followerEpoch is above every leader epoch, so a follower is never fenced.
-const followerEpoch = math.MaxInt32
-
-// Fence implements replicalog.Log.
-func (r replicaControl) Fence(epoch batch.Epoch) {
-	l := r.l
-	l.mu.Lock()
-	higher := int32(epoch) > l.replica.fence.Load()
-	if higher {
-		l.replica.fence.Store(int32(epoch))
-		l.changed.Broadcast()
-	}
-	l.mu.Unlock()
-	if higher {
-		l.e.committer.WakeWaiters()
-		l.e.unlogged.WakeWaiters()
-	}
-}
-
-// checkFence returns ErrFencedLeader if the leader of an epoch has been replaced. The result stays valid while the
-// caller holds the log's lock.
-func (x *replicaState) checkFence(epoch batch.Epoch) error {
-	if fence := batch.Epoch(x.fence.Load()); epoch < fence {
-		return fmt.Errorf("%w: epoch %d, current epoch %d", ErrFencedLeader, epoch, fence)
-	}
-	return nil
-}
 
 // replicaState is a log's replication state.
 type replicaState struct {
@@ -92,19 +63,33 @@ func (r replicaControl) Cleaned() batch.Offset {
 	return r.l.ckpt.cleaned
 }
 
-// Trim implements replicalog.Log.
-func (r replicaControl) Trim(to batch.Offset) error {
-	t := &trimOp{log: r.l, to: to, async: true}
-	for {
-		sent, written, err := t.send()
-		if err != nil || sent || written {
-			return err
-		}
-		if err := r.l.writePending(); err != nil {
-			return err
-		}
+// Fence implements replicalog.Log.
+func (r replicaControl) Fence(epoch batch.Epoch) {
+	l := r.l
+	l.mu.Lock()
+	higher := int32(epoch) > l.replica.fence.Load()
+	if higher {
+		l.replica.fence.Store(int32(epoch))
+		l.changed.Broadcast()
+	}
+	l.mu.Unlock()
+	if higher {
+		l.e.committer.WakeWaiters()
+		l.e.unlogged.WakeWaiters()
 	}
 }
+
+// checkFence returns ErrFencedLeader if the leader of an epoch has been replaced. The result stays valid while the
+// caller holds the log's lock.
+func (x *replicaState) checkFence(epoch batch.Epoch) error {
+	if fence := batch.Epoch(x.fence.Load()); epoch < fence {
+		return fmt.Errorf("%w: epoch %d, current epoch %d", ErrFencedLeader, epoch, fence)
+	}
+	return nil
+}
+
+// followerEpoch is above every leader epoch, so a follower is never fenced.
+const followerEpoch = math.MaxInt32
 
 // Receive implements replicalog.Log.
 func (r replicaControl) Receive(b batch.Batch, own Owner) error {
@@ -192,6 +177,20 @@ func (r replicaControl) skip(to batch.Offset) error {
 		l.opts().Observer.Flushed(end)
 	}
 	return nil
+}
+
+// Trim implements replicalog.Log.
+func (r replicaControl) Trim(to batch.Offset) error {
+	t := &trimOp{log: r.l, to: to, async: true}
+	for {
+		sent, written, err := t.send()
+		if err != nil || sent || written {
+			return err
+		}
+		if err := r.l.writePending(); err != nil {
+			return err
+		}
+	}
 }
 
 // Restart implements replicalog.Log.
@@ -319,41 +318,6 @@ type flushing struct {
 
 func (f *flushing) reset() { f.extents, f.epochs = f.extents[:0], f.epochs[:0] }
 
-// sendableEnd is Replica.SendableEnd. The caller holds mu.
-func (l *Log) sendableEnd() batch.Offset {
-	if n := len(l.flushing.extents); n > 0 {
-		return max(l.flushing.extents[n-1].Next, l.core.Flushed)
-	}
-	return l.core.Flushed
-}
-
-// SendableEnd implements replicalog.Log.
-func (r replicaControl) SendableEnd() batch.Offset {
-	r.l.mu.Lock()
-	defer r.l.mu.Unlock()
-	return r.l.sendableEnd()
-}
-
-// Read implements replicalog.Log.
-func (r replicaControl) Read(from batch.Offset, maxBytes int) (Span, error) {
-	l := r.l
-	l.mu.Lock()
-	if from < l.core.Flushed || from >= l.sendableEnd() || l.core.Closed() {
-		l.mu.Unlock()
-		return l.Read(from, math.MaxInt64, maxBytes)
-	}
-	defer l.mu.Unlock()
-	return spanOf(l.flushing.extents, max(from, l.flushing.extents[0].Base), math.MaxInt64, maxBytes), nil
-}
-
-// EpochEnd implements replicalog.Log.
-func (r replicaControl) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
-	l := r.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.state.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())
-}
-
 // offer makes a portion sendable, if its log is a leader's.
 func (t *publisher) offer(s *portion, group []commit.Entry) {
 	l := s.log
@@ -402,35 +366,37 @@ func (t *publisher) cachePortion(s *portion, group []commit.Entry) {
 	}
 }
 
-// MarkDiverged durably records that a log, which must not be open, may have other records than its other replicas at the
-// same offsets and leader epochs. The mark lasts until Replica.ConfirmComplete, or until the log is set aside. An empty log
-// loses it when it is opened. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
-func (e *Engine) MarkDiverged(name string) error {
-	if err := logdir.CheckName(name); err != nil {
-		return err
+// Read implements replicalog.Log.
+func (r replicaControl) Read(from batch.Offset, maxBytes int) (Span, error) {
+	l := r.l
+	l.mu.Lock()
+	if from < l.core.Flushed || from >= l.sendableEnd() || l.core.Closed() {
+		l.mu.Unlock()
+		return l.Read(from, math.MaxInt64, maxBytes)
 	}
-	e.names.Lock(name)
-	defer e.names.Unlock(name)
-	return e.vol.Classify(logdir.In(e.o.FS, e.o.Dir, name).Mark(logdir.DivergedFile))
+	defer l.mu.Unlock()
+	return spanOf(l.flushing.extents, max(from, l.flushing.extents[0].Base), math.MaxInt64, maxBytes), nil
 }
 
-// Diverged implements replicalog.Log.
-func (r replicaControl) Diverged() bool { return r.l.replica.diverged.Load() }
-
-// loadDiverged reads the mark of a log that is being opened. Errors: I/O errors.
-func (l *Log) loadDiverged() error {
-	marked, err := l.dir.Marked(logdir.DivergedFile)
-	if l.replica.diverged.Store(marked); l.EndOffset() == 0 {
-		l.clearDiverged()
-	}
-	return err
+// SendableEnd implements replicalog.Log.
+func (r replicaControl) SendableEnd() batch.Offset {
+	r.l.mu.Lock()
+	defer r.l.mu.Unlock()
+	return r.l.sendableEnd()
 }
 
-// clearDiverged removes the mark. If that fails, the next start at worst causes a needless copy.
-func (l *Log) clearDiverged() {
-	if !l.replica.diverged.Swap(false) || !l.locks.lock(core.SnapshotLock) {
-		return
+// sendableEnd is Replica.SendableEnd. The caller holds mu.
+func (l *Log) sendableEnd() batch.Offset {
+	if n := len(l.flushing.extents); n > 0 {
+		return max(l.flushing.extents[n-1].Next, l.core.Flushed)
 	}
-	defer l.locks.unlock(core.SnapshotLock)
-	_ = l.e.vol.Classify(l.dir.Unmark(logdir.DivergedFile)) // the volume reports a failed disk
+	return l.core.Flushed
+}
+
+// EpochEnd implements replicalog.Log.
+func (r replicaControl) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
+	l := r.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())
 }

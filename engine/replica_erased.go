@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/erased"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/setaside"
 )
 
@@ -45,26 +46,6 @@ func (r replicaControl) Inherit(o ErasedOffsets, from ErasedSource) error {
 // MarkStale implements replicalog.Log.
 func (r replicaControl) MarkStale(required batch.Offset) error {
 	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
-}
-
-// ConfirmComplete implements replicalog.Log.
-func (r replicaControl) ConfirmComplete() {
-	l := r.l
-	r.ClearSuspect()
-	r.CompleteInitialSync()
-	l.clearDiverged()
-	l.e.reservations.ReplacementComplete(l.name)
-	was, ok := r.Erased()
-	end := l.EndOffset()
-	if !ok || was.Complete(end) == was {
-		return
-	}
-	if was.Short(end) && len(l.e.copies.Pending(l.name)) > 0 {
-		l.e.o.Logger.Warn("keeping the old copy of a log, because its replacement may lack its records; delete it when you no longer need it",
-			"log", l.name, "dir", l.e.copies.Path())
-	}
-	l.e.copies.ReplacementComplete(l.name, was.Short(end))
-	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
 }
 
 // raiseErased durably records a removal, before it happens (erased.X1). It creates the record if there is none.
@@ -199,4 +180,57 @@ func (r replicaControl) CompleteInitialSync() {
 	if was != 0 {
 		l.e.checkpoints.due.Store(true)
 	}
+}
+
+// MarkDiverged durably records that a log, which must not be open, may have other records than its other replicas at the
+// same offsets and leader epochs. The mark lasts until Replica.ConfirmComplete, or until the log is set aside. An empty log
+// loses it when it is opened. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
+func (e *Engine) MarkDiverged(name string) error {
+	if err := logdir.CheckName(name); err != nil {
+		return err
+	}
+	e.names.Lock(name)
+	defer e.names.Unlock(name)
+	return e.vol.Classify(logdir.In(e.o.FS, e.o.Dir, name).Mark(logdir.DivergedFile))
+}
+
+// Diverged implements replicalog.Log.
+func (r replicaControl) Diverged() bool { return r.l.replica.diverged.Load() }
+
+// loadDiverged reads the mark of a log that is being opened. Errors: I/O errors.
+func (l *Log) loadDiverged() error {
+	marked, err := l.dir.Marked(logdir.DivergedFile)
+	if l.replica.diverged.Store(marked); l.EndOffset() == 0 {
+		l.clearDiverged()
+	}
+	return err
+}
+
+// clearDiverged removes the mark. If that fails, the next start at worst causes a needless copy.
+func (l *Log) clearDiverged() {
+	if !l.replica.diverged.Swap(false) || !l.locks.lock(core.SnapshotLock) {
+		return
+	}
+	defer l.locks.unlock(core.SnapshotLock)
+	_ = l.e.vol.Classify(l.dir.Unmark(logdir.DivergedFile)) // the volume reports a failed disk
+}
+
+// ConfirmComplete implements replicalog.Log.
+func (r replicaControl) ConfirmComplete() {
+	l := r.l
+	r.ClearSuspect()
+	r.CompleteInitialSync()
+	l.clearDiverged()
+	l.e.reservations.ReplacementComplete(l.name)
+	was, ok := r.Erased()
+	end := l.EndOffset()
+	if !ok || was.Complete(end) == was {
+		return
+	}
+	if was.Short(end) && len(l.e.copies.Pending(l.name)) > 0 {
+		l.e.o.Logger.Warn("keeping the old copy of a log, because its replacement may lack its records; delete it when you no longer need it",
+			"log", l.name, "dir", l.e.copies.Path())
+	}
+	l.e.copies.ReplacementComplete(l.name, was.Short(end))
+	l.assumeErased(func(was Erased) Erased { return was.Complete(end) })
 }

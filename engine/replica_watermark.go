@@ -55,6 +55,27 @@ func (w *watermarks) load() {
 	}
 }
 
+// findSuspects adds the logs that a recovery makes suspect, and checkpoints that at once: the next recovery would find
+// nothing wrong. Error: ErrFailed.
+func (w *watermarks) findSuspects(p *recovery.Plan) error {
+	for _, l := range p.Logs {
+		s := l.State
+		entry, checkpointed := w.loaded[s.ID]
+		short := checkpointed && entry.High > s.End && l.Verdict != recovery.Remove
+		if short {
+			w.e.o.Logger.Warn("log ends below its checkpointed high watermark", "log", s.Name, "end_offset", int64(s.End),
+				"high_watermark", int64(entry.High))
+		}
+		if short || l.Suspect {
+			w.suspects.add(s.ID)
+		}
+	}
+	if len(w.written) > 0 { // otherwise no log is replicated, or has been for long
+		_ = w.write() // run retries after a shortage
+	}
+	return w.e.Err()
+}
+
 // restore gives a log that is being opened its checkpointed high watermark. Records were also committed before they
 // were deleted or compacted, which holds even if that checkpoint is lost.
 func (w *watermarks) restore(l *Log) {
@@ -130,6 +151,19 @@ func (w *watermarks) collect() []watermark.Entry {
 	return all
 }
 
+// suspectEntries returns the checkpoint's entries for the suspect logs that exist.
+func (w *watermarks) suspectEntries() (entries []watermark.Entry) {
+	c, all := w.e.catalog, w.suspects.all()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range all {
+		if _, exists := c.known[id]; exists {
+			entries = append(entries, watermark.Entry{Log: id | watermark.Suspect})
+		}
+	}
+	return entries
+}
+
 // Suspect implements replicalog.Log.
 func (r replicaControl) Suspect() bool { return r.l.e.watermarks.suspects.has(r.l.id) }
 
@@ -177,38 +211,4 @@ func (s *suspects) all() []uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Keys(s.logs))
-}
-
-// findSuspects adds the logs that a recovery makes suspect, and checkpoints that at once: the next recovery would find
-// nothing wrong. Error: ErrFailed.
-func (w *watermarks) findSuspects(p *recovery.Plan) error {
-	for _, l := range p.Logs {
-		s := l.State
-		entry, checkpointed := w.loaded[s.ID]
-		short := checkpointed && entry.High > s.End && l.Verdict != recovery.Remove
-		if short {
-			w.e.o.Logger.Warn("log ends below its checkpointed high watermark", "log", s.Name, "end_offset", int64(s.End),
-				"high_watermark", int64(entry.High))
-		}
-		if short || l.Suspect {
-			w.suspects.add(s.ID)
-		}
-	}
-	if len(w.written) > 0 { // otherwise no log is replicated, or has been for long
-		_ = w.write() // run retries after a shortage
-	}
-	return w.e.Err()
-}
-
-// suspectEntries returns the checkpoint's entries for the suspect logs that exist.
-func (w *watermarks) suspectEntries() (entries []watermark.Entry) {
-	c, all := w.e.catalog, w.suspects.all()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, id := range all {
-		if _, exists := c.known[id]; exists {
-			entries = append(entries, watermark.Entry{Log: id | watermark.Suspect})
-		}
-	}
-	return entries
 }
