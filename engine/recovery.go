@@ -15,6 +15,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
+// This file connects the engine to internal/recovery, which decides what becomes of each log after a crash. Open calls
+// Engine.recover. The functions after that serve an operator's tools, which preview a recovery or repair what it refuses.
+
 // recover plans the recovery of the data directory, builds the catalog from the plan, and applies it.
 func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	p, err := recovery.Survey(ctx, recovery.Options{
@@ -26,6 +29,7 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 	if p.Refusal != nil {
 		return nil, p.Refusal
 	}
+
 	e.catalog = newCatalog(p)
 	e.unflushed.names = map[uint64]string{}
 	for _, l := range p.Logs {
@@ -33,13 +37,17 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 			e.unflushed.names[l.State.ID] = l.State.Name
 		}
 	}
+
+	// These steps must precede Apply, which destroys their evidence: it removes the bytes that make a log suspect, and
+	// replaces the checkpoint, whose time stands in for a missing clock file.
 	e.watermarks.load()
-	if err := e.watermarks.findSuspects(p); err != nil { // first, because Apply removes the evidence
+	if err := e.watermarks.findSuspects(p); err != nil {
 		return nil, err
 	}
-	if err := e.clock.Load(); err != nil { // likewise
+	if err := e.clock.Load(); err != nil {
 		return nil, err
 	}
+
 	if err := p.Apply(ctx); err != nil {
 		return nil, err
 	}
@@ -52,13 +60,16 @@ func (e *Engine) recover(ctx context.Context) (*recovery.Plan, error) {
 
 // unmarkRunning makes the next start assume that unsynced writes may be lost.
 func (e *Engine) unmarkRunning() {
-	_ = recovery.UnmarkRunning(e.o.FS, e.o.Dir) // a file system that refuses this has to be mounted again, which has the same effect
+	// A file system that refuses this has to be mounted again, which has the same effect.
+	_ = recovery.UnmarkRunning(e.o.FS, e.o.Dir)
 }
 
 // unflushedLogs are the logs that were unlogged at a crash. Checkpoints carry that from one run to the next.
 type unflushedLogs struct {
-	names    map[uint64]string // by log ID; read-only after recovery
-	recorded atomic.Bool       // see ForgetUnflushed
+	// names has their names by log ID. It is read-only after recovery.
+	names map[uint64]string
+	// recorded is set once the broker has stored the names itself (ForgetUnflushed).
+	recorded atomic.Bool
 }
 
 // staysUnflushed returns a log's commit.LogState.Unflushed for the next checkpoint.
@@ -98,10 +109,14 @@ func PlanRecovery(ctx context.Context, fsys disk.FS, dir string, s Salvage) (Rec
 
 // RecoveryPlan is what Open would do with a data directory.
 type RecoveryPlan struct {
-	Refusal      error            // why Open would fail
-	Offline      map[string]error // why OpenLog would fail, by name
-	Steps        []RecoveryStep   // logs that stay as they are have none
-	NeedsSalvage bool             // Salvage.CommitLog would let the engine start, or bring a log back
+	// Refusal is the error with which Open would fail, or nil.
+	Refusal error
+	// Offline has the errors with which OpenLog would fail, by the logs' names.
+	Offline map[string]error
+	// Steps lists the changes. A log that stays as it is has no step.
+	Steps []RecoveryStep
+	// NeedsSalvage means that Salvage.CommitLog would let the engine start, or bring a log back.
+	NeedsSalvage bool
 }
 
 // RecoveryStep says what Open does with one log, or with the whole directory. FORMAT.md lists the cases.
@@ -150,7 +165,7 @@ func CommitFileBytes(fsys disk.FS, dir string) (size int64) {
 		if f, err := fsys.Open(path.Join(dir, logdir.CommitDir, x.Name)); err == nil {
 			n, _ := f.Size()
 			size = max(size, n)
-			_ = f.Close() // read-only
+			_ = f.Close() // The file was only read.
 		}
 	}
 	return size
@@ -161,6 +176,8 @@ func CommitFileBytes(fsys disk.FS, dir string) (size int64) {
 func (e *Engine) ResetLostLog(name string) error {
 	e.names.Lock(name)
 	defer e.names.Unlock(name)
+
+	// Only a log that recovery has found corrupt may be reset. An open log's directory may be missing too.
 	e.catalog.mu.Lock()
 	s, exists := e.catalog.find(name)
 	corruption := e.catalog.corrupt[s.ID]
@@ -176,11 +193,14 @@ func (e *Engine) ResetLostLog(name string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return e.vol.ClassifyOpen(fmt.Errorf("give up %s: %w", name, err))
 	}
+
+	// The checkpoint precedes the directory. In the other order, a restart in between would find a directory whose records
+	// are missing, and ResetLostLog could not be repeated.
 	empty := s
-	empty.Start, empty.Segment, empty.Position, empty.Prefix, empty.Rolled = s.End, s.End, 0, 0, nil
+	empty.Start, empty.Segment = s.End, s.End
+	empty.Position, empty.Prefix = 0, 0
+	empty.Rolled = nil
 	e.catalog.put(empty)
-	// before creating the directory; otherwise a restart would find records missing, and ResetLostLog could not be
-	// repeated
 	err = e.checkpoints.await()
 	if err == nil {
 		err = (&opener{e: e, s: empty}).makeDir()
@@ -189,6 +209,7 @@ func (e *Engine) ResetLostLog(name string) error {
 		e.catalog.put(s)
 		return fmt.Errorf("give up %s: %w", name, err)
 	}
+
 	e.catalog.mu.Lock()
 	delete(e.catalog.corrupt, s.ID)
 	e.catalog.mu.Unlock()
@@ -209,8 +230,10 @@ func (e *Engine) CheckNameAvailable(name string) error {
 	if !orphan {
 		return nil
 	}
+
+	// An empty directory is no obstacle, because the log's creation removes it (logdir.Dir.Vacate).
 	entries, err := e.o.FS.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) { // see logdir.Dir.Vacate
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return nil
 	}
 	return orphanError(dir)

@@ -17,22 +17,39 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
+// This file holds a log's replication state, and the operations by which records pass between replicas, in this order:
+// fencing a replaced leader, receiving batches as a follower, restarting a log at an offset, and serving followers the
+// batches that are still being flushed. The interface replicalog.Log documents the methods of replicaControl.
+
 // replicaState is a log's replication state.
 type replicaState struct {
-	replicated bool         // never changes
-	fence      atomic.Int32 // a batch.Epoch: older leaders may not append; stored under the log's lock
-	leads      atomic.Bool  // retention applies here
-	follows    atomic.Bool  // the last batch came from a leader
-	catchingUp atomic.Bool  // see SetCatchingUp
-	everywhere atomic.Int64 // see SetReplicatedEnd
-	high       atomic.Int64 // the high watermark: records below it are never truncated
-	uploaded   atomic.Int64 // see SetUploaded
+	// replicated is LogOptions.Replicated, and never changes.
+	replicated bool
+	// fence is the lowest leader epoch that may append. It is stored under the log's mutex.
+	fence atomic.Int32
+	// leads is set by SetLeader. Retention applies to a replicated log only while it leads.
+	leads atomic.Bool
+	// follows is true if the last batch came from a leader, and not from a producer.
+	follows atomic.Bool
+	// catchingUp is true while the replica is outside the ISR (SetCatchingUp).
+	catchingUp atomic.Bool
+	// everywhere is the offset below which every replica has the log (SetReplicatedEnd).
+	everywhere atomic.Int64
+	// high is the high watermark. The records below it are committed.
+	high atomic.Int64
+	// uploaded is the offset below which the records have a copy in tiered storage (SetUploaded).
+	uploaded atomic.Int64
 
-	unconfirmed batch.Offset // see enginectl.Engine.MarkUnconfirmed; guarded by mu
+	// unconfirmed is the end of the records that may have been acknowledged although the high watermark does not show it
+	// (enginectl.Engine.MarkUnconfirmed). The log's mutex guards it.
+	unconfirmed batch.Offset
 
-	compactAhead atomic.Bool            // see SetCompactAhead
-	diverged     atomic.Bool            // see Engine.MarkDiverged
-	erased       atomic.Pointer[Erased] // nil without a record; stored under core.SnapshotLock
+	// compactAhead lets compaction continue above uploaded (SetCompactAhead).
+	compactAhead atomic.Bool
+	// diverged is true while the log has the mark of Engine.MarkDiverged.
+	diverged atomic.Bool
+	// erased is nil if the log has no such record. It is stored under core.SnapshotLock.
+	erased atomic.Pointer[Erased]
 }
 
 // ceiling returns the offset below which irreversible work is allowed: deletion, compaction and snapshots. The caller
@@ -73,6 +90,8 @@ func (r replicaControl) Fence(epoch batch.Epoch) {
 		l.changed.Broadcast()
 	}
 	l.mu.Unlock()
+
+	// Appends that wait for a committer must fail at once, even if the disk hangs.
 	if higher {
 		l.e.committer.WakeWaiters()
 		l.e.unlogged.WakeWaiters()
@@ -98,15 +117,18 @@ func (r replicaControl) Receive(b batch.Batch, own Owner) error {
 
 // ReceiveAsLeader implements replicalog.Log.
 func (r replicaControl) ReceiveAsLeader(epoch batch.Epoch, b batch.Batch, own Owner) error {
-	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || b.Control() && len(b) > segment.MaxControl {
+	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || (b.Control() && len(b) > segment.MaxControl) {
 		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch",
 			ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
 	}
+
 	for {
-		switch _, err := (appendOp{l: r.l, via: r.l.via(), epoch: epoch, verbatim: true}).run(b, own); {
+		_, err := appendOp{l: r.l, via: r.l.via(), epoch: epoch, verbatim: true}.run(b, own)
+		switch {
 		case err == errRerouted:
+			// SetOptions has moved the log to the other committer, which the next attempt uses.
 		case errors.Is(err, errGap):
-			if err := r.skip(b.BaseOffset()); err != nil {
+			if err := r.prepareGap(b.BaseOffset()); err != nil {
 				return err
 			}
 		default:
@@ -131,15 +153,16 @@ func (a appendOp) checkReceived(b batch.Batch) error {
 	return nil
 }
 
-// skip prepares the log for a batch that starts above its end. The first time, it checkpoints that the log may have
-// gaps; if that fails, nothing has changed and nothing is blocked. Later calls are only for a batch whose relative
-// offset does not fit the active segment. The log's end then moves to that offset, and a checkpoint records it, because
-// the next segment may start there.
-func (r replicaControl) skip(to batch.Offset) error {
+// prepareGap prepares the log for a batch that starts above its end, after checkReceived has returned errGap. A batch may
+// need two calls: one to allow gaps at all, and one to move the log's end.
+func (r replicaControl) prepareGap(to batch.Offset) error {
 	l := r.l
-	if err := l.raiseErased(ErasedOffsets{}); err != nil { // a log with gaps and no record is taken for an older release's
+	if err := l.ensureErased(); err != nil {
 		return err
 	}
+
+	// Before the first gap, a checkpoint must record that the log may have gaps, or recovery would take one for
+	// corruption. If that checkpoint fails, the log's records are unchanged and appends are not blocked.
 	l.mu.Lock()
 	first := !l.ckpt.gaps
 	l.ckpt.compacted = true
@@ -153,6 +176,9 @@ func (r replicaControl) skip(to batch.Offset) error {
 		l.mu.Unlock()
 		return nil
 	}
+
+	// Gaps are allowed already, so the batch's relative offset does not fit the active segment. The log's end moves to
+	// the batch, where the next segment can then start.
 	a, err := l.locks.lockExclusive()
 	defer a.unlock()
 	if err == nil {
@@ -166,6 +192,8 @@ func (r replicaControl) skip(to batch.Offset) error {
 		l.core.Reset(l.core.Start, to)
 	}
 	l.mu.Unlock()
+
+	// Reset blocks appends until a checkpoint has recorded the new end.
 	if err := l.e.vol.Retry(l.locks.closed, l.e.checkpoints.await); err != nil {
 		return err
 	}
@@ -187,6 +215,7 @@ func (r replicaControl) Trim(to batch.Offset) error {
 		if err != nil || sent || written {
 			return err
 		}
+		// A log can start only at an offset that its segments have reached.
 		if err := r.l.writePending(); err != nil {
 			return err
 		}
@@ -206,6 +235,8 @@ func (r replicaControl) RestartAsLeader(epoch batch.Epoch, at batch.Offset) erro
 	return r.restart(epoch, at, nil)
 }
 
+// restart empties the log and starts it at an offset, for the leader of an epoch or, with followerEpoch, for a follower.
+// snapshot is the producer state below that offset, or nil.
 func (r replicaControl) restart(epoch batch.Epoch, at batch.Offset, snapshot []byte) error {
 	l := r.l
 	producers, err := parseProducers(snapshot)
@@ -215,6 +246,7 @@ func (r replicaControl) restart(epoch batch.Epoch, at batch.Offset, snapshot []b
 	if at < 0 {
 		return fmt.Errorf("%w: %s cannot begin at %d", ErrOffsetOutOfRange, l.name, at)
 	}
+
 	a, err := l.locks.lockExclusive()
 	defer a.unlock()
 	if err != nil {
@@ -231,24 +263,31 @@ func (r replicaControl) restart(epoch batch.Epoch, at batch.Offset, snapshot []b
 	if err := l.replica.checkFence(epoch); err != nil {
 		return err
 	}
+
+	// The unconfirmed records are copied from the segments, so the pending batches must be written there first.
 	if err := l.writePending(); err != nil {
 		return err
 	}
 	if err := a.keepUnconfirmed(at); err != nil {
 		return err
 	}
+
+	// A segment is named for its base offset, so an existing file may have the name that the new segment needs. The log is
+	// then first reduced to an empty first segment, which is the result already if it has that name.
 	first, last, err := l.segments.ends()
 	if err != nil {
 		return err
 	}
-	if at <= last.seg.Base { // an existing file may have the new segment's name
-		if err := a.empty(first, &producers); err != nil || at == first.seg.Base {
+	if at <= last.seg.Base {
+		if err := a.removeAllBatches(first, &producers); err != nil || at == first.seg.Base {
 			return err
 		}
-		if first, _, err = l.segments.ends(); err != nil {
+		first, _, err = l.segments.ends()
+		if err != nil {
 			return err
 		}
 	}
+
 	seg, err := a.create(at, volume.Checkpoint, true)
 	if err != nil {
 		return err
@@ -266,8 +305,8 @@ func (x *segmentList) ends() (first, last *logSegment, err error) {
 	return x.list[0], x.list[len(x.list)-1], nil
 }
 
-// empty reduces the log to an empty first segment, and deletes the files of all removed segments.
-func (a exclusiveLock) empty(first *logSegment, producers *producer.Table) error {
+// removeAllBatches reduces the log to an empty first segment, and deletes the files of all removed segments.
+func (a exclusiveLock) removeAllBatches(first *logSegment, producers *producer.Table) error {
 	l := a.l
 	c := truncation{l: l, segment: first, end: first.seg.Base}
 	if err := c.reopen(); err != nil {
@@ -276,8 +315,11 @@ func (a exclusiveLock) empty(first *logSegment, producers *producer.Table) error
 	if err := a.replaceAll(c, producers); err != nil {
 		return err
 	}
+
+	// Segments that left the log earlier may still have files, and so occupy names. The truncation's checkpoint is
+	// complete and no checkpoint in progress holds any of them, so they can be deleted now.
 	l.mu.Lock()
-	gone := append(l.ckpt.obsolete, l.ckpt.deletable...) // the checkpoint is done, and none in progress holds any of these
+	gone := append(l.ckpt.obsolete, l.ckpt.deletable...)
 	l.ckpt.obsolete, l.ckpt.deletable = nil, nil
 	l.mu.Unlock()
 	defer segment.ReleaseAll(gone)
@@ -293,13 +335,11 @@ func (a exclusiveLock) empty(first *logSegment, producers *producer.Table) error
 
 // replaceAll replaces all segments with an empty one, and sets the producer state below it.
 func (a exclusiveLock) replaceAll(c truncation, producers *producer.Table) error {
-	c.rebuilt, c.emptied = &logstate.State{Producers: producers.Below(c.end)}, true
+	c.rebuilt = &logstate.State{Producers: producers.Below(c.end)}
+	c.emptied = true
 	c.switchOver()
 	return c.persist()
 }
-
-// A leader sends batches to its followers while it flushes them, so that the flushes of all replicas overlap. Those
-// batches are in memory only, and a crash or a failed flush loses them. Only the Replica view reads them (E3).
 
 // SendableObserver is an Observer that also wants to know when followers can read more of a log with
 // LogOptions.Replicated.
@@ -311,26 +351,34 @@ type SendableObserver interface {
 }
 
 // flushing holds the batches of a log that the committer is flushing. The log's lock guards it.
+//
+// A leader sends batches to its followers while it flushes them, so that the flushes of all replicas overlap. Those
+// batches are in memory only, and a crash or a failed flush loses them. Only replicaControl reads them (E3).
 type flushing struct {
 	extents tail.Extents
-	epochs  []epochs.Entry // of those batches
+	// epochs has the leader epochs of those batches, which the log's own history does not have yet.
+	epochs []epochs.Entry
 }
 
 func (f *flushing) reset() { f.extents, f.epochs = f.extents[:0], f.epochs[:0] }
 
-// offer makes a portion sendable, if its log is a leader's.
+// offer lets followers read a portion that is about to be flushed, if its log is a leader's.
 func (t *publisher) offer(s *portion, group []commit.Entry) {
 	l := s.log
 	observer, ok := l.opts().Observer.(SendableObserver)
 	if !ok || !l.replica.replicated || l.replica.follows.Load() {
 		return
 	}
+
+	// Followers read unflushed batches only from the caches. If those have no space, the followers wait for the flush.
 	if len(s.extents) == 0 {
 		t.cachePortion(s, group)
 	}
 	if len(s.extents) == 0 {
 		return
 	}
+
+	// The extents may cover only the first batches of the portion, so the epochs stop at their end too.
 	end := s.extents[len(s.extents)-1].Next
 	l.mu.Lock()
 	f := &l.flushing
@@ -385,7 +433,7 @@ func (r replicaControl) SendableEnd() batch.Offset {
 	return r.l.sendableEnd()
 }
 
-// sendableEnd is Replica.SendableEnd. The caller holds mu.
+// sendableEnd returns the offset after the last record that a follower can read. The caller holds mu.
 func (l *Log) sendableEnd() batch.Offset {
 	if n := len(l.flushing.extents); n > 0 {
 		return max(l.flushing.extents[n-1].Next, l.core.Flushed)

@@ -14,6 +14,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
+// This file computes the digest by which replicas compare their logs. replicaControl.View pins the segments of a range,
+// and View.Digest reads and verifies them, and passes their batches to internal/digest.
+
 type (
 	// DigestRange selects what a Digest covers. Package internal/digest defines that.
 	DigestRange = digest.Range
@@ -28,13 +31,16 @@ var ErrCompactedBeyond = errors.New("compaction has passed the end of the range"
 // View is a range of a log as it was at one moment. Compaction and retention continue, but the segments that they remove
 // keep their disk space until Release.
 type View struct {
-	l         *Log
-	r         DigestRange
-	resets    int
+	l *Log
+	r DigestRange
+	// resets is the log's core.State.Resets at that moment. A later value means that the offsets may have other records.
+	resets int
+	// open and compacted are digest.Log.Open and digest.Log.Compacted.
 	open      batch.Offset
 	compacted batch.Offset
 	parts     []viewPart
-	aborted   [][]txn.Aborted
+	// aborted has the aborted transactions of each of the log's segments, if the digest has a table.
+	aborted [][]txn.Aborted
 }
 
 // viewPart is the bytes [from, size) of an acquired segment.
@@ -50,12 +56,15 @@ func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
 	if err := l.writePending(); err != nil {
 		return nil, err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ends, list := &l.core, l.segments.list
 	stable := l.state.LastStable(min(max(high, l.replica.ceiling(ends)), ends.Written))
 	erased, _ := r.Erased()
-	compacted := min(erased.Compacted, stable) // an unclean election may have outdated the record
+	// Compaction never passes the last stable offset, so a record above it is one that an unclean election has outdated.
+	compacted := min(erased.Compacted, stable)
+
 	switch {
 	case ends.Closed():
 		return nil, fmt.Errorf("%w: %s", ErrClosed, l.name)
@@ -68,10 +77,15 @@ func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
 	if i := slices.IndexFunc(list, func(p *logSegment) bool { return len(p.outstanding()) > 0 }); i >= 0 {
 		return nil, list[i].outstanding()[0].Err
 	}
+
+	// A transaction that is open at the log's start may have begun in deleted records, which another replica may never
+	// have had. The view does not report that one.
 	v := &View{l: l, r: of, resets: ends.Resets, open: batch.NoOffset, compacted: compacted}
-	if stable > ends.Start { // otherwise it began in deleted records, which another replica may never have had
+	if stable > ends.Start {
 		v.open = stable
 	}
+
+	// The marker that aborts a transaction may lie above the range, so the table needs the aborts of all segments.
 	for i, p := range list {
 		if of.HasTable() {
 			v.aborted = append(v.aborted, p.seg.Aborted().Entries())
@@ -87,16 +101,20 @@ func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
 // Release releases the segments.
 func (v *View) Release() {
 	for _, part := range v.parts {
-		_ = part.p.seg.Release() // read-only
+		_ = part.p.seg.Release() // The segment was only read.
 	}
 	v.parts = nil
 }
 
 // DigestOptions bound the resources of View.Digest.
 type DigestOptions struct {
-	MaxKeys int         // in memory at once, at up to DigestKeyBytes each; more keys take more passes over the range
-	Awaited bool        // a caller waits for the result; otherwise the reads share the scrubber's rate
-	Read    func(n int) // called with the size of each read; may be nil
+	// MaxKeys limits the keys that are in memory at once, at up to DigestKeyBytes each. More keys take more passes over
+	// the range.
+	MaxKeys int
+	// Awaited means that a caller waits for the result. Otherwise the reads share the scrubber's rate.
+	Awaited bool
+	// Read is called with the size of each read. It may be nil.
+	Read func(n int)
 }
 
 // DigestKeyBytes is about the most memory that one key takes in View.Digest.
@@ -112,7 +130,7 @@ func (v *View) Digest(ctx context.Context, o DigestOptions) (Digest, error) {
 	scan := func(f func(batch.Batch) error) (err error) {
 		for i := 0; i < len(v.parts) && err == nil; i++ {
 			buf, err = v.scan(ctx, &o, &v.parts[i], buf[:0], f)
-			err = v.explain(v.parts[i].p, err)
+			err = v.quarantine(v.parts[i].p, err)
 		}
 		return err
 	}
@@ -124,10 +142,12 @@ func (v *View) Digest(ctx context.Context, o DigestOptions) (Digest, error) {
 func (v *View) scan(ctx context.Context, o *DigestOptions, part *viewPart, buf []byte, f func(batch.Batch) error) ([]byte, error) {
 	in := part.p.scan(part.sums, cold.Bypass)
 	defer in.close()
+
 	for pos := part.from; pos < part.size; {
 		before := len(buf)
 		var err error
-		if buf, err = v.read(part, in, buf, pos); err != nil {
+		buf, err = v.read(part, in, buf, pos)
+		if err != nil {
 			return buf, err
 		}
 		n := len(buf) - before
@@ -135,6 +155,8 @@ func (v *View) scan(ctx context.Context, o *DigestOptions, part *viewPart, buf [
 		if err := v.pace(ctx, o, n); err != nil {
 			return buf, err
 		}
+
+		// The part starts at an index entry, which may lie below the range. The scan skips to the range and stops at its end.
 		used, more, err := eachBatch(buf, func(b batch.Batch) (bool, error) {
 			switch {
 			case b.NextOffset() <= v.r.From, b.BaseOffset() >= v.r.To:
@@ -147,16 +169,19 @@ func (v *View) scan(ctx context.Context, o *DigestOptions, part *viewPart, buf [
 		if err != nil || !more {
 			return buf, err
 		}
+
+		// A read may end inside a batch, whose beginning stays in the buffer for the next one.
 		buf = buf[:copy(buf, buf[used:])]
 	}
+
 	if len(buf) > 0 {
 		return buf, fmt.Errorf("%w: %s ends in the middle of a batch", segment.ErrCorrupt, part.p.seg.Path)
 	}
 	return buf, nil
 }
 
-// read appends the next bytes of a part. Corrupt records that were deleted may share a unit of the checksums with the
-// first records of the range, which then have only their CRCs.
+// read appends the next bytes of a part, which it verifies against the segment's checksums. One checksum may cover both the
+// first records of the range and corrupt records below it. Those bytes are read unverified, and scan checks their CRCs.
 func (v *View) read(part *viewPart, in scan, buf []byte, pos int64) ([]byte, error) {
 	buf, err := in.appendTo(buf, pos, min(pos+digestStep, part.size))
 	if d, ok := errors.AsType[*segment.Corruption](err); ok && d.Next <= v.r.From && d.After() <= pos && pos < d.Resume {
@@ -182,13 +207,15 @@ func (v *View) pace(ctx context.Context, o *DigestOptions, n int) error {
 	case l.locks.closed():
 		return fmt.Errorf("%w: %s", ErrClosed, l.name)
 	case l.e.vol.Full() && slices.ContainsFunc(v.parts, func(part viewPart) bool { return !l.segments.has(part.p) }):
+		// The view keeps a removed segment's space from being freed, and the disk needs it.
 		return ErrFull
 	}
 	return l.e.Err()
 }
 
-// explain quarantines the corruption that an error reports. A finding in a segment that the log no longer has is void.
-func (v *View) explain(p *logSegment, err error) error {
+// quarantine quarantines the corruption that a scan's error reports, and returns the error for the caller. If the log has
+// been truncated or has replaced the segment meanwhile, or is about to, the mismatch proves no corruption.
+func (v *View) quarantine(p *logSegment, err error) error {
 	if !errors.Is(asCorrupt(err), ErrCorrupt) && !errors.Is(err, batch.ErrCorrupt) {
 		return err
 	}

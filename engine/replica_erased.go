@@ -13,6 +13,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/setaside"
 )
 
+// This file holds the three durable records of why a replica may differ from its leader although their offsets and leader
+// epochs agree:
+//
+//	Erased        what compaction has removed, which a replica that is behind may have missed
+//	initial sync  the leader epoch in which an empty replica began to copy its log
+//	diverged      a mark that the log's leader epochs may not identify its records
+//
+// ConfirmComplete, at the end, resolves all three once the replica is in the ISR.
+
 // Erased is the record of what compaction has removed from a log, or from the logs that it was copied from. A follower
 // passes its leader's to Erased.Resume, and then calls Replica.Inherit or Replica.MarkStale as that says.
 type Erased = erased.Record
@@ -53,25 +62,33 @@ func (l *Log) raiseErased(o ErasedOffsets) error {
 	return l.updateErased(func(was Erased) Erased { return was.Raise(o) })
 }
 
+// ensureErased creates the record if there is none. It must precede the first offset gap, because readErased takes a
+// compacted log with gaps and no record for one of an older release, and assumes the worst.
+func (l *Log) ensureErased() error { return l.raiseErased(ErasedOffsets{}) }
+
 // updateErased changes the record, first on disk and then in memory. Errors: those of Replica.Inherit.
 func (l *Log) updateErased(change func(Erased) Erased) error { return l.storeErased(change, false) }
 
 // assumeErased is updateErased for a change that must take effect even on a full disk. If it is not stored, the next
 // start arrives at it again.
 func (l *Log) assumeErased(change func(Erased) Erased) {
-	_ = l.storeErased(change, true) // the volume reports a failed disk
+	_ = l.storeErased(change, true) // The volume reports a failed disk.
 }
 
+// storeErased writes the changed record, unless it is stored already. The change takes effect in memory if the write
+// succeeds, or if always is set.
 func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
 	if !l.locks.lock(core.SnapshotLock) {
 		return fmt.Errorf("%w: %s", ErrClosed, l.name)
 	}
 	defer l.locks.unlock(core.SnapshotLock)
+
 	was, ok := replicaOf(l).Erased()
 	now := change(was)
 	if ok && now == was {
 		return nil
 	}
+
 	err := l.e.Err()
 	if l.locks.closed() {
 		err = fmt.Errorf("%w: %s", ErrClosed, l.name)
@@ -84,13 +101,17 @@ func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
 	return err
 }
 
-// loadErased reads the record and the marks of a log that is being opened, and has its high watermark. Errors: I/O errors.
+// loadErased reads the record and the diverged mark of a log that is being opened. The caller has restored the log's high
+// watermark, which readErased needs. Errors: I/O errors.
 func (l *Log) loadErased(exists bool) error {
 	if exists {
 		if err := errors.Join(l.readErased(), l.loadDiverged()); err != nil {
 			return err
 		}
 	}
+
+	// If the log replaces one that is set aside, the copy says which end it must reach. Reservations are not stored, so
+	// the replacement also gets its reservation back here.
 	for _, c := range l.e.copies.Of(l.name) {
 		if c.Required > 0 {
 			l.assumeErased(func(was Erased) Erased {
@@ -110,9 +131,12 @@ func (l *Log) readErased() error {
 	if err == nil && file.Log != l.id {
 		err = fmt.Errorf("%w: it belongs to log %d", erased.ErrCorrupt, file.Log)
 	}
+
 	switch {
 	case err == nil:
-		if l.replica.erased.Store(&file.Record); file.Compacted >= l.ckpt.cleaned {
+		// If the checkpoint shows a later compaction than the record, an older release has run in between.
+		l.replica.erased.Store(&file.Record)
+		if file.Compacted >= l.ckpt.cleaned {
 			return nil
 		}
 	case errors.Is(err, erased.ErrCorrupt):
@@ -121,20 +145,22 @@ func (l *Log) readErased() error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case l.ckpt.cleaned == 0 && !(l.ckpt.compacted && l.opts().Compact):
+		// The log needs no record, because compaction has run neither here nor, as far as its gaps tell, on a leader.
 		return nil
 	}
+
 	worst := ErasedOffsets{Compacted: l.ckpt.cleaned, Producers: l.ckpt.cleaned, Deletes: max(l.ckpt.cleaned, l.replica.ceiling(&l.core))}
 	l.e.o.Logger.Debug("assuming that compaction has removed tombstones", "log", l.name, "below", int64(worst.Deletes))
 	l.assumeErased(func(was Erased) Erased { return was.Raise(worst) })
 	return nil
 }
 
-// A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
-// and transaction markers that the replica still needs (Replica.SetReplicatedEnd). Other replicas may have removed them
-// before the new replica existed. A leader tells that by its Erased record, but one of a release before format 5 has none.
-// Checkpoints therefore record the leader epoch in which the initial sync began.
-
 // NeedsInitialSync implements replicalog.Log.
+//
+// A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
+// and transaction markers that the replica still needs (SetReplicatedEnd), but a later leader may have removed them
+// before the new replica existed. That leader's Erased record would show it, but a release before format 5 keeps none.
+// Checkpoints therefore record the leader epoch in which the initial sync began.
 func (r replicaControl) NeedsInitialSync(epoch batch.Epoch) bool {
 	l := r.l
 	l.mu.Lock()
@@ -145,17 +171,22 @@ func (r replicaControl) NeedsInitialSync(epoch batch.Epoch) bool {
 // BeginInitialSync implements replicalog.Log.
 func (r replicaControl) BeginInitialSync(epoch batch.Epoch) error {
 	l := r.l
-	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in skip
+	if err := l.ensureErased(); err != nil {
 		return err
 	}
+
+	// The same checkpoint allows offset gaps, which saves prepareGap from waiting for another.
 	l.mu.Lock()
-	l.ckpt.initialSync, l.ckpt.compacted = commit.InitialSyncTag(epoch), true
+	l.ckpt.initialSync = commit.InitialSyncTag(epoch)
+	l.ckpt.compacted = true
 	l.mu.Unlock()
 	err := l.e.checkpoints.await()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		l.ckpt.initialSync = 0 // BeginInitialSync must be called again
+		// NeedsInitialSync then makes the caller try again.
+		l.ckpt.initialSync = 0
 		return err
 	}
 	l.ckpt.gaps = true
@@ -197,10 +228,12 @@ func (e *Engine) MarkDiverged(name string) error {
 // Diverged implements replicalog.Log.
 func (r replicaControl) Diverged() bool { return r.l.replica.diverged.Load() }
 
-// loadDiverged reads the mark of a log that is being opened. Errors: I/O errors.
+// loadDiverged reads the mark of a log that is being opened. A log that ends at offset 0 has nothing that could differ,
+// and loses the mark. Errors: I/O errors.
 func (l *Log) loadDiverged() error {
 	marked, err := l.dir.Marked(logdir.DivergedFile)
-	if l.replica.diverged.Store(marked); l.EndOffset() == 0 {
+	l.replica.diverged.Store(marked)
+	if l.EndOffset() == 0 {
 		l.clearDiverged()
 	}
 	return err
@@ -212,7 +245,7 @@ func (l *Log) clearDiverged() {
 		return
 	}
 	defer l.locks.unlock(core.SnapshotLock)
-	_ = l.e.vol.Classify(l.dir.Unmark(logdir.DivergedFile)) // the volume reports a failed disk
+	_ = l.e.vol.Classify(l.dir.Unmark(logdir.DivergedFile)) // The volume reports a failed disk.
 }
 
 // ConfirmComplete implements replicalog.Log.
@@ -222,11 +255,14 @@ func (r replicaControl) ConfirmComplete() {
 	r.CompleteInitialSync()
 	l.clearDiverged()
 	l.e.reservations.ReplacementComplete(l.name)
+
 	was, ok := r.Erased()
 	end := l.EndOffset()
 	if !ok || was.Complete(end) == was {
 		return
 	}
+
+	// The copies change before the record does. After a crash in between, the record still shows that the log is short.
 	if was.Short(end) && len(l.e.copies.Pending(l.name)) > 0 {
 		l.e.o.Logger.Warn("keeping the old copy of a log, because its replacement may lack its records; delete it when you no longer need it",
 			"log", l.name, "dir", l.e.copies.Path())

@@ -19,15 +19,20 @@ import (
 	"github.com/streambus/streambus/engine/internal/work"
 )
 
+// This file checkpoints the high watermarks of replicated logs, in a file of their own (internal/watermark). The same file
+// lists the suspect logs: those that may have lost acknowledged records at their end, which only another replica can tell.
+
 // HighWatermark implements replicalog.Log.
 func (r replicaControl) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
 
 // watermarks checkpoints the high watermarks of replicated logs, periodically, before a compaction and at Close.
 type watermarks struct {
-	e       *Engine
-	loaded  map[uint64]watermark.Entry // by log id; read-only after load
-	writes  *work.Coalescer
-	written []watermark.Entry // the file's content; owned by the write in progress
+	e *Engine
+	// loaded has the entries that the file had at the start, by log ID. It is read-only after load.
+	loaded map[uint64]watermark.Entry
+	writes *work.Coalescer
+	// written is the file's current content. The write in progress owns it.
+	written []watermark.Entry
 
 	suspects suspects
 }
@@ -43,8 +48,10 @@ func (w *watermarks) load() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		w.e.o.Logger.Warn("cannot read the high watermark checkpoint; partitions below min ISR are unreadable until their ISR recovers",
 			"file", w.file(), "err", err)
-		w.e.SuspectAll() // the file may have listed any log as suspect
+		// The file may have listed any log as suspect.
+		w.e.SuspectAll()
 	}
+
 	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
 	for _, entry := range w.written {
 		if entry.Log&watermark.Suspect != 0 {
@@ -55,8 +62,8 @@ func (w *watermarks) load() {
 	}
 }
 
-// findSuspects adds the logs that a recovery makes suspect, and checkpoints that at once: the next recovery would find
-// nothing wrong. Error: ErrFailed.
+// findSuspects adds the logs that a recovery makes suspect, and checkpoints that at once, because the next recovery
+// would find nothing wrong with them. Error: ErrFailed.
 func (w *watermarks) findSuspects(p *recovery.Plan) error {
 	for _, l := range p.Logs {
 		s := l.State
@@ -70,29 +77,36 @@ func (w *watermarks) findSuspects(p *recovery.Plan) error {
 			w.suspects.add(s.ID)
 		}
 	}
-	if len(w.written) > 0 { // otherwise no log is replicated, or has been for long
-		_ = w.write() // run retries after a shortage
+
+	// Without entries in the file, no log is replicated, or none has been for long enough to be checkpointed.
+	if len(w.written) > 0 {
+		_ = w.write() // After a resource shortage, the next periodic write retries.
 	}
 	return w.e.Err()
 }
 
-// restore gives a log that is being opened its checkpointed high watermark. Records were also committed before they
-// were deleted or compacted, which holds even if that checkpoint is lost.
+// restore gives a log that is being opened its checkpointed high watermark.
 func (w *watermarks) restore(l *Log) {
 	if !l.replica.replicated {
-		w.suspects.clear(l.id) // no other replica could confirm it
+		// The log has no other replica that could ever clear the suspicion.
+		w.suspects.clear(l.id)
 		return
 	}
+
+	// Only committed records are deleted or compacted. That gives a lower bound even if the checkpoint is lost.
 	high := max(l.core.Start, min(l.ckpt.cleaned, l.core.Flushed))
 	if entry, ok := w.loaded[l.id]; ok {
 		high = max(high, entry.Committed(&l.state.Epochs, l.core.Flushed))
 	}
 	l.replica.high.Store(int64(high))
+
+	// The restored high watermark is only a lower bound, so any record above it may have been acknowledged too.
 	l.replica.unconfirmed = l.core.Flushed
 	w.e.copies.NoteRecoveredEpoch(l.name, l.epochBefore(l.core.Flushed))
 }
 
-// run writes the checkpoint at every interval, until the engine stops.
+// run writes the checkpoint at every interval, until the engine stops. The same ticker serves to notice the copies that
+// an operator has deleted from set-aside/.
 func (w *watermarks) run() {
 	tick := time.NewTicker(w.e.o.WatermarkInterval)
 	defer tick.Stop()
@@ -103,7 +117,7 @@ func (w *watermarks) run() {
 		case <-w.e.vol.Failed():
 			return
 		case <-tick.C:
-			_ = w.write() // the volume reports the error, and the next tick retries
+			_ = w.write() // The volume reports the error, and the next tick retries.
 			w.e.forgetDeletedCopies()
 		}
 	}
@@ -124,12 +138,13 @@ func (w *watermarks) replace() error {
 	return nil
 }
 
-// collect returns the entries of all logs, by id. A log that has not been opened keeps the entry that it had.
+// collect returns the entries of all logs, ordered by ID. A log that has not been opened keeps the entry that it had.
 func (w *watermarks) collect() []watermark.Entry {
 	c, entries := w.e.catalog, maps.Clone(w.loaded)
 	c.mu.Lock()
 	maps.DeleteFunc(entries, func(id uint64, _ watermark.Entry) bool { _, exists := c.known[id]; return !exists })
 	c.mu.Unlock()
+
 	replicated := len(w.written) > 0
 	for _, l := range c.open() {
 		delete(entries, l.id)
@@ -143,6 +158,8 @@ func (w *watermarks) collect() []watermark.Entry {
 		}
 		l.mu.Unlock()
 	}
+
+	// Only another replica can clear a suspicion, so an engine without replicated logs stores none.
 	all := slices.Collect(maps.Values(entries))
 	if replicated {
 		all = append(all, w.suspectEntries()...)
