@@ -150,50 +150,22 @@ func (d *checkpointWork) writeStartSnapshot() error {
 	return nil
 }
 
-// writeSnapshot writes a state snapshot. It skips the snapshot if a resource is exhausted or the log was dropped.
-func (x *checkpointState) writeSnapshot(b []byte) error {
+// snapshot encodes the log's state. It returns nil if little has changed. If the producer state is ahead of the written
+// batches, which a crash could lose, it starts a draft and returns nil. The caller holds mu.
+func (x *checkpointState) snapshot(budget *snapshotBudget) []byte {
 	l := x.l
-	if b == nil || !l.locks.lock(core.SnapshotLock) {
+	switch {
+	case x.completed.data != nil:
+		return x.takeCompleted()
+	case !budget.take(x.sinceSnapshot):
 		return nil
-	}
-	defer l.locks.unlock(core.SnapshotLock)
-	if err := l.e.vol.Classify(logstate.Write(l.dir.FS, path.Join(l.dir.Path, logstate.SnapshotFile), b)); err != nil &&
-		!fault.Transient(err) {
-		return err
+	case l.core.Written == l.core.Next:
+		x.completed = completedSnapshot{l.core.Next, l.segments.list[len(l.segments.list)-1].snapshot(l.state.EncodeProducers())}
+		return x.takeCompleted()
+	case x.draft.at <= l.core.Written:
+		x.draft = snapshotDraft{l.core.Next, l.state.EncodeProducers()}
 	}
 	return nil
-}
-
-// writeCompleted writes the latest completed snapshot, if its records are committed.
-func (x *checkpointState) writeCompleted() {
-	l := x.l
-	l.mu.Lock()
-	b := x.takeCompleted()
-	l.mu.Unlock()
-	_ = x.writeSnapshot(b) // a disk failure, which the volume has already reported
-}
-
-// snapshotDraft is the first half of a snapshot of a log that is never idle: the producer and transaction state when
-// all offsets below at were assigned. The segment state is added when exactly those batches are written.
-type snapshotDraft struct {
-	at        batch.Offset
-	producers []byte
-}
-
-// completedSnapshot is an encoded snapshot of the log below at. It is written only once at is committed, so that the
-// snapshot on disk is always below any truncation point. Otherwise Truncate would have to read every batch header.
-type completedSnapshot struct {
-	at   batch.Offset
-	data []byte
-}
-
-// takeCompleted returns the completed snapshot if it may be written now. The caller holds mu.
-func (x *checkpointState) takeCompleted() (b []byte) {
-	if b = x.completed.data; b == nil || x.completed.at > x.l.replica.ceiling(&x.l.core) {
-		return nil
-	}
-	x.completed = completedSnapshot{}
-	return b
 }
 
 // snapshotBudget decides which logs get a snapshot from one checkpoint. Logs of equal load become due together, and
@@ -213,22 +185,18 @@ func (b *snapshotBudget) take(grown int64) bool {
 	return false
 }
 
-// snapshot encodes the log's state. It returns nil if little has changed. If the producer state is ahead of the written
-// batches, which a crash could lose, it starts a draft and returns nil. The caller holds mu.
-func (x *checkpointState) snapshot(budget *snapshotBudget) []byte {
-	l := x.l
-	switch {
-	case x.completed.data != nil:
-		return x.takeCompleted()
-	case !budget.take(x.sinceSnapshot):
-		return nil
-	case l.core.Written == l.core.Next:
-		x.completed = completedSnapshot{l.core.Next, l.segments.list[len(l.segments.list)-1].snapshot(l.state.EncodeProducers())}
-		return x.takeCompleted()
-	case x.draft.at <= l.core.Written:
-		x.draft = snapshotDraft{l.core.Next, l.state.EncodeProducers()}
-	}
-	return nil
+// snapshotDraft is the first half of a snapshot of a log that is never idle: the producer and transaction state when
+// all offsets below at were assigned. The segment state is added when exactly those batches are written.
+type snapshotDraft struct {
+	at        batch.Offset
+	producers []byte
+}
+
+// completedSnapshot is an encoded snapshot of the log below at. It is written only once at is committed, so that the
+// snapshot on disk is always below any truncation point. Otherwise Truncate would have to read every batch header.
+type completedSnapshot struct {
+	at   batch.Offset
+	data []byte
 }
 
 // snapshot encodes the state of a log that is written up to the end of p, given its encoded producer state at that
@@ -250,4 +218,36 @@ func (p *logSegment) snapshot(producers []byte) []byte {
 		LastPos: p.lastPos, LastCRC: p.lastCRC,
 	}
 	return l.state.Encode(at, producers, unsealed)
+}
+
+// takeCompleted returns the completed snapshot if it may be written now. The caller holds mu.
+func (x *checkpointState) takeCompleted() (b []byte) {
+	if b = x.completed.data; b == nil || x.completed.at > x.l.replica.ceiling(&x.l.core) {
+		return nil
+	}
+	x.completed = completedSnapshot{}
+	return b
+}
+
+// writeCompleted writes the latest completed snapshot, if its records are committed.
+func (x *checkpointState) writeCompleted() {
+	l := x.l
+	l.mu.Lock()
+	b := x.takeCompleted()
+	l.mu.Unlock()
+	_ = x.writeSnapshot(b) // a disk failure, which the volume has already reported
+}
+
+// writeSnapshot writes a state snapshot. It skips the snapshot if a resource is exhausted or the log was dropped.
+func (x *checkpointState) writeSnapshot(b []byte) error {
+	l := x.l
+	if b == nil || !l.locks.lock(core.SnapshotLock) {
+		return nil
+	}
+	defer l.locks.unlock(core.SnapshotLock)
+	if err := l.e.vol.Classify(logstate.Write(l.dir.FS, path.Join(l.dir.Path, logstate.SnapshotFile), b)); err != nil &&
+		!fault.Transient(err) {
+		return err
+	}
+	return nil
 }

@@ -12,24 +12,6 @@ import (
 // durable. It keeps the syncs of checkpoints and seals short, and likewise a sync by another program, because no file
 // ever has much to write.
 
-// nextPiece takes the next bytes to write back, up to about most, and none at or above end. The caller holds the log's lock.
-func (p *logSegment) nextPiece(end, most int64) (off, n int64) {
-	off = p.writtenBack &^ (disk.PageSize - 1)
-	if p.writtenBack >= end {
-		return off, 0
-	}
-	p.writtenBack = pieceEnd(off, end, most)
-	return off, p.writtenBack - off
-}
-
-// pieceEnd returns where a piece of [off, end) ends. It takes a small rest along, which would cost an operation of its own.
-func pieceEnd(off, end, most int64) int64 {
-	if end-off < most+leastPiece {
-		return end
-	}
-	return (off + most) &^ (writeBackPiece - 1)
-}
-
 // noteDirty decides how much of the segment is worth writing back after a write, which has followed the previous one
 // after the given pause. The caller holds the log's lock.
 func (p *logSegment) noteDirty(pause time.Duration) {
@@ -89,6 +71,24 @@ func (p *logSegment) writeBackOnce() {
 		_ = e.vol.Fail(err)
 	}
 	_ = p.seg.Release() // a sync reports any write error
+}
+
+// nextPiece takes the next bytes to write back, up to about most, and none at or above end. The caller holds the log's lock.
+func (p *logSegment) nextPiece(end, most int64) (off, n int64) {
+	off = p.writtenBack &^ (disk.PageSize - 1)
+	if p.writtenBack >= end {
+		return off, 0
+	}
+	p.writtenBack = pieceEnd(off, end, most)
+	return off, p.writtenBack - off
+}
+
+// pieceEnd returns where a piece of [off, end) ends. It takes a small rest along, which would cost an operation of its own.
+func pieceEnd(off, end, most int64) int64 {
+	if end-off < most+leastPiece {
+		return end
+	}
+	return (off + most) &^ (writeBackPiece - 1)
 }
 
 // catchUp writes back what the segment holds now, except for a last piece that its sync will write, and returns the size

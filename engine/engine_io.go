@@ -17,70 +17,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/uring"
 )
 
-// ringEntries is how many syncs may be in the ring at once.
-const ringEntries = 256
-
-// ioPath describes how an engine does its disk I/O. It can fall back at any time.
-type ioPath struct {
-	backEnd    string      // as chosen at startup, for display
-	ringFailed firstReason // why system calls have replaced a ring
-	noDirect   firstReason // why placed batches go through the page cache
-	failpoints bool
-}
-
-// firstReason keeps the first error that it is given. It is safe for concurrent use.
-type firstReason struct{ err atomic.Pointer[error] }
-
-func (r *firstReason) set(err error) { r.err.CompareAndSwap(nil, &err) }
-
-func (r *firstReason) get() error {
-	if err := r.err.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-// IO describes how the engine does its disk I/O now and, if that is not the fastest way, why.
-func (e *Engine) IO() string {
-	how := e.io.backEnd
-	if err := e.io.ringFailed.get(); err != nil {
-		how = "system calls (io_uring has failed: " + err.Error() + ")"
-	}
-	how += "; " + e.io.writes(e.o.WriteOnceBytes >= 0)
-	if e.io.failpoints {
-		how += ", with failpoints"
-	}
-	return how
-}
-
-func (p *ioPath) writes(once bool) string {
-	why := p.noDirect.get()
-	switch {
-	case !once:
-		return "buffered, all batches are written twice, as configured"
-	case why == nil:
-		return "direct I/O, large batches are written once"
-	case why == errBuffered:
-		return "buffered, large batches are written once"
-	}
-	return "buffered (no direct I/O: " + why.Error() + "), large batches are written once"
-}
-
-// IO describes the I/O backend that Options.IO = auto would choose on this machine.
-func IO() string {
-	if err := uring.Probe(); err != nil {
-		return syscallDescription(err)
-	}
-	return ringDescription
-}
-
-const ringDescription = "io_uring"
-
-func syscallDescription(why error) string { return "system calls (no io_uring: " + why.Error() + ")" }
-
-// errBuffered is why Options.IO = buffered has no direct I/O.
-var errBuffered = errors.New("as configured")
-
 // openIO chooses the backend and wraps it with the failpoints. ring is never nil.
 func openIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	ring, how, err = chooseIO(o)
@@ -124,6 +60,29 @@ func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	return nopCloser{}, how, nil
 }
 
+// ringEntries is how many syncs may be in the ring at once.
+const ringEntries = 256
+
+const ringDescription = "io_uring"
+
+func syscallDescription(why error) string { return "system calls (no io_uring: " + why.Error() + ")" }
+
+// errBuffered is why Options.IO = buffered has no direct I/O.
+var errBuffered = errors.New("as configured")
+
+// nopCloser has nothing to close.
+type nopCloser struct{}
+
+func (nopCloser) Close() error { return nil }
+
+// ignoreError closes a ring and ignores the error, which OnFailure has reported and which lost no data.
+type ignoreError struct{ io.Closer }
+
+func (c ignoreError) Close() error {
+	_ = c.Closer.Close()
+	return nil
+}
+
 // probeDirect finds out whether placed batches can bypass the page cache.
 func (e *Engine) probeDirect() {
 	switch {
@@ -143,8 +102,6 @@ func (e *Engine) probeDirect() {
 	e.direct.Store(true)
 }
 
-func directRefusal(err error) error { return fmt.Errorf("the file system refuses it: %w", err) }
-
 // disableDirect switches to buffered writes after the file system has refused a direct one.
 func (e *Engine) disableDirect(err error) {
 	if e.direct.Swap(false) {
@@ -153,16 +110,59 @@ func (e *Engine) disableDirect(err error) {
 	}
 }
 
-// nopCloser has nothing to close.
-type nopCloser struct{}
+func directRefusal(err error) error { return fmt.Errorf("the file system refuses it: %w", err) }
 
-func (nopCloser) Close() error { return nil }
+// IO describes how the engine does its disk I/O now and, if that is not the fastest way, why.
+func (e *Engine) IO() string {
+	how := e.io.backEnd
+	if err := e.io.ringFailed.get(); err != nil {
+		how = "system calls (io_uring has failed: " + err.Error() + ")"
+	}
+	how += "; " + e.io.writes(e.o.WriteOnceBytes >= 0)
+	if e.io.failpoints {
+		how += ", with failpoints"
+	}
+	return how
+}
 
-// ignoreError closes a ring and ignores the error, which OnFailure has reported and which lost no data.
-type ignoreError struct{ io.Closer }
+// IO describes the I/O backend that Options.IO = auto would choose on this machine.
+func IO() string {
+	if err := uring.Probe(); err != nil {
+		return syscallDescription(err)
+	}
+	return ringDescription
+}
 
-func (c ignoreError) Close() error {
-	_ = c.Closer.Close()
+// ioPath describes how an engine does its disk I/O. It can fall back at any time.
+type ioPath struct {
+	backEnd    string      // as chosen at startup, for display
+	ringFailed firstReason // why system calls have replaced a ring
+	noDirect   firstReason // why placed batches go through the page cache
+	failpoints bool
+}
+
+func (p *ioPath) writes(once bool) string {
+	why := p.noDirect.get()
+	switch {
+	case !once:
+		return "buffered, all batches are written twice, as configured"
+	case why == nil:
+		return "direct I/O, large batches are written once"
+	case why == errBuffered:
+		return "buffered, large batches are written once"
+	}
+	return "buffered (no direct I/O: " + why.Error() + "), large batches are written once"
+}
+
+// firstReason keeps the first error that it is given. It is safe for concurrent use.
+type firstReason struct{ err atomic.Pointer[error] }
+
+func (r *firstReason) set(err error) { r.err.CompareAndSwap(nil, &err) }
+
+func (r *firstReason) get() error {
+	if err := r.err.Load(); err != nil {
+		return *err
+	}
 	return nil
 }
 
@@ -170,6 +170,11 @@ func (c ignoreError) Close() error {
 type DiskLimits struct {
 	BytesPerSecond int64
 	IOPS           int64
+}
+
+// SetDiskLimits replaces Options.Disk. A negative limit counts as 0.
+func (e *Engine) SetDiskLimits(l DiskLimits) {
+	e.committer.SetLimits(diskmodel.Limits{Throughput: max(l.BytesPerSecond, 0), IOPS: max(l.IOPS, 0)})
 }
 
 // DiskStatus compares the load of the Fsync logs with the disk's limits.
@@ -181,11 +186,6 @@ type DiskStatus struct {
 	// the throughput at which that load would not wait for the disk; 0 unless it has waited for several seconds
 	NeededBytesPerSecond int64
 	Interval             time.Duration // between group commits while logs take turns to be written once; otherwise 0
-}
-
-// SetDiskLimits replaces Options.Disk. A negative limit counts as 0.
-func (e *Engine) SetDiskLimits(l DiskLimits) {
-	e.committer.SetLimits(diskmodel.Limits{Throughput: max(l.BytesPerSecond, 0), IOPS: max(l.IOPS, 0)})
 }
 
 // DiskStatus never blocks.

@@ -28,6 +28,23 @@ func (l logControl) Segments() int {
 	return len(l.segments.list)
 }
 
+// checkSegmentLimit fails as the kernel would if one more segment exceeds the limit. The caller classifies the error.
+func (e *Engine) checkSegmentLimit(reserved bool) error {
+	return e.checkLimit(e.segmentLimit.Load(), reserved)
+}
+
+// checkNewLogLimit is checkSegmentLimit for the first segment of a new log.
+func (e *Engine) checkNewLogLimit(reserved bool) error {
+	return e.checkLimit(e.newLogLimit.Load(), reserved)
+}
+
+func (e *Engine) checkLimit(limit *func() int, reserved bool) error {
+	if reserved || limit == nil || e.OpenSegments() < (*limit)() {
+		return nil
+	}
+	return fmt.Errorf("%w: the remaining file descriptors are reserved for connections and administration", syscall.EMFILE)
+}
+
 // SegmentsScarce implements enginectl.Engine.
 func (e engineControl) SegmentsScarce() bool {
 	limit := e.newLogLimit.Load()
@@ -48,23 +65,6 @@ func (x *segmentList) rationed() bool {
 // tooLarge reports whether the active segment may not grow to that size. The caller holds mu.
 func (x *segmentList) tooLarge(bytes int64) bool {
 	return bytes > x.l.opts().SegmentBytes && (bytes > scarceBytes || !x.rationed())
-}
-
-// checkSegmentLimit fails as the kernel would if one more segment exceeds the limit. The caller classifies the error.
-func (e *Engine) checkSegmentLimit(reserved bool) error {
-	return e.checkLimit(e.segmentLimit.Load(), reserved)
-}
-
-// checkNewLogLimit is checkSegmentLimit for the first segment of a new log.
-func (e *Engine) checkNewLogLimit(reserved bool) error {
-	return e.checkLimit(e.newLogLimit.Load(), reserved)
-}
-
-func (e *Engine) checkLimit(limit *func() int, reserved bool) error {
-	if reserved || limit == nil || e.OpenSegments() < (*limit)() {
-		return nil
-	}
-	return fmt.Errorf("%w: the remaining file descriptors are reserved for connections and administration", syscall.EMFILE)
 }
 
 // spaceUse returns how far into the reserve the log's records may go.

@@ -12,12 +12,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Appended holds the offsets that a batch was assigned.
-type Appended struct {
-	Base, Last batch.Offset // offsets of its first and last record
-	Duplicate  bool         // the batch is a retry: these are its original offsets, and nothing was written
-}
-
 // Append checks the producer's sequence and transaction, stamps offsets into the batch in place, and queues it for the
 // next group commit. The batch is durable and readable when Observer.Flushed passes Last. The caller must have
 // validated the batch with Batch.CheckFresh, because Append does not check the CRC.
@@ -38,9 +32,24 @@ func (l *Log) Append(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, err
 	return appendOp{l: l, epoch: epoch}.produce(b, own)
 }
 
+// Appended holds the offsets that a batch was assigned.
+type Appended struct {
+	Base, Last batch.Offset // offsets of its first and last record
+	Duplicate  bool         // the batch is a retry: these are its original offsets, and nothing was written
+}
+
 // AppendInSequence implements replicalog.Log.
 func (r replicaControl) AppendInSequence(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, error) {
 	return appendOp{l: r.l, epoch: epoch, inSequence: true}.produce(b, own)
+}
+
+// appendOp is one attempt to append through one committer.
+type appendOp struct {
+	l          *Log
+	via        *commit.Committer
+	epoch      batch.Epoch
+	verbatim   bool // the batch keeps its offsets and epoch (Replica.Receive)
+	inSequence bool // see AppendInSequence
 }
 
 // produce appends a new batch through the log's current committer.
@@ -59,24 +68,8 @@ func (a appendOp) produce(b batch.Batch, own Owner) (Appended, error) {
 	}
 }
 
-// Plug delays the next group commit until its Unplug, which must be called once.
-type Plug = commit.Plug
-
-// Plug makes the batches that the caller appends before Unplug share one flush, whatever their logs. It is a hint: a
-// commit waits for it at most a millisecond, so the caller may block meanwhile.
-func (e *Engine) Plug() Plug { return e.committer.Plug() }
-
 // errRerouted means that SetOptions has changed the log's committer. Nothing was appended.
 var errRerouted = errors.New("the log's committer has changed")
-
-// appendOp is one attempt to append through one committer.
-type appendOp struct {
-	l          *Log
-	via        *commit.Committer
-	epoch      batch.Epoch
-	verbatim   bool // the batch keeps its offsets and epoch (Replica.Receive)
-	inSequence bool // see AppendInSequence
-}
 
 // run appends b. Errors: those of Append, and errRerouted.
 func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
@@ -160,25 +153,6 @@ func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (a
 	return at, err == nil, err
 }
 
-// check reports whether a batch may be appended, or is a duplicate. The caller holds mu.
-func (a appendOp) check(b batch.Batch) (base batch.Offset, duplicate bool, err error) {
-	l := a.l
-	if err := l.replica.checkFence(a.epoch); err != nil {
-		return 0, false, err
-	}
-	if a.verbatim {
-		return 0, false, a.checkReceived(b)
-	}
-	record, _ := replicaOf(l).Erased()
-	if base, duplicate, err = l.state.Check(b, record.Producers); err != nil || duplicate {
-		return base, duplicate, err
-	}
-	if a.inSequence && !l.state.Producers.InSequence(b) {
-		return 0, false, fmt.Errorf("producer %d sends sequence %d: %w", b.ProducerID(), b.BaseSequence(), enginectl.ErrUnknownSequence)
-	}
-	return 0, false, l.admitProducer(b)
-}
-
 // awaitOpen waits until the leader of an epoch may queue entries for the log. The caller holds mu. Errors: ErrClosed,
 // ErrFailed, ErrFencedLeader.
 func (x *opLocks) awaitOpen(epoch batch.Epoch) error {
@@ -196,6 +170,25 @@ func (x *opLocks) awaitOpen(epoch batch.Epoch) error {
 		l.changed.Wait()
 	}
 	return nil
+}
+
+// check reports whether a batch may be appended, or is a duplicate. The caller holds mu.
+func (a appendOp) check(b batch.Batch) (base batch.Offset, duplicate bool, err error) {
+	l := a.l
+	if err := l.replica.checkFence(a.epoch); err != nil {
+		return 0, false, err
+	}
+	if a.verbatim {
+		return 0, false, a.checkReceived(b)
+	}
+	record, _ := replicaOf(l).Erased()
+	if base, duplicate, err = l.state.Check(b, record.Producers); err != nil || duplicate {
+		return base, duplicate, err
+	}
+	if a.inSequence && !l.state.Producers.InSequence(b) {
+		return 0, false, fmt.Errorf("producer %d sends sequence %d: %w", b.ProducerID(), b.BaseSequence(), enginectl.ErrUnknownSequence)
+	}
+	return 0, false, l.admitProducer(b)
 }
 
 // accept stamps and queues a batch that has space. Both happen under the lock (E2).
@@ -228,3 +221,10 @@ func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended,
 	}
 	return at, nil
 }
+
+// Plug makes the batches that the caller appends before Unplug share one flush, whatever their logs. It is a hint: a
+// commit waits for it at most a millisecond, so the caller may block meanwhile.
+func (e *Engine) Plug() Plug { return e.committer.Plug() }
+
+// Plug delays the next group commit until its Unplug, which must be called once.
+type Plug = commit.Plug

@@ -15,15 +15,6 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
-// pending is a batch in the write-behind queue: durable in the commit log (or accepted, in an unlogged log), but not
-// yet written to its segment.
-type pending struct {
-	b       batch.Batch
-	segment *logSegment
-	own     Owner      // of b; may be nil
-	at      commit.LSN // of its frame
-}
-
 // writeBehind tracks the logs with pending batches, and decides when the segment writer writes each. Waiting makes the
 // writes larger. It is safe, since the commit log has the batches, and only memory limits it.
 // Lock order: writeBehind.mu is a leaf.
@@ -41,6 +32,15 @@ type writeBehind struct {
 
 	wake chan struct{}
 	busy atomic.Int64 // nanoseconds that the segment writer has spent writing
+}
+
+// pending is a batch in the write-behind queue: durable in the commit log (or accepted, in an unlogged log), but not
+// yet written to its segment.
+type pending struct {
+	b       batch.Batch
+	segment *logSegment
+	own     Owner      // of b; may be nil
+	at      commit.LSN // of its frame
 }
 
 // backlog is a log's entry in writeBehind, whose lock guards it.
@@ -61,40 +61,6 @@ func newWriteBehind(cacheBytes int64) *writeBehind {
 }
 
 func (q *writeBehind) now() time.Duration { return time.Since(q.began) }
-
-// logQueue is a list of logs, linked through their backlogs. The log that has waited longest is first.
-type logQueue struct {
-	first, last *Log
-	len         int
-}
-
-func (q *logQueue) push(l *Log, now time.Duration) {
-	b := &l.backlog
-	b.queued, b.since, b.prev = true, now, q.last
-	if q.last == nil {
-		q.first = l
-	} else {
-		q.last.backlog.next = l
-	}
-	q.last = l
-	q.len++
-}
-
-func (q *logQueue) remove(l *Log) {
-	b := &l.backlog
-	if b.prev == nil {
-		q.first = b.next
-	} else {
-		b.prev.backlog.next = b.next
-	}
-	if b.next == nil {
-		q.last = b.prev
-	} else {
-		b.next.backlog.prev = b.prev
-	}
-	b.queued, b.prev, b.next = false, nil, nil
-	q.len--
-}
 
 // add records a group's portions, and reports whether the segment writer must wake to write or to start its timer.
 func (q *writeBehind) add(portions []portion) (due bool) {
@@ -124,29 +90,14 @@ func (q *writeBehind) add(portions []portion) (due bool) {
 	return len(q.urgent) > 0 || q.bytes > q.soft || !q.timed && q.queued.len > 0
 }
 
+// crowded reports whether so many logs are pending that each should wait for a whole piece. The caller holds mu.
+func (q *writeBehind) crowded() bool { return q.queued.len >= manyLogs }
+
 // signal wakes the segment writer.
 func (q *writeBehind) signal() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
-	}
-}
-
-// release subtracts n bytes from a log's backlog. With any left, the log goes to the end of the queue.
-func (q *writeBehind) release(l *Log, n int64) {
-	q.mu.Lock()
-	l.backlog.bytes -= n
-	q.bytes -= n
-	if l.backlog.queued {
-		q.queued.remove(l)
-	}
-	if l.backlog.bytes > 0 {
-		q.queued.push(l, q.now())
-	}
-	fits := q.bytes <= q.hard
-	q.mu.Unlock()
-	if fits {
-		q.space.Broadcast()
 	}
 }
 
@@ -157,45 +108,6 @@ func (q *writeBehind) throttle() {
 	for q.bytes > q.hard && !q.stopped {
 		q.space.Wait()
 	}
-}
-
-// next returns a log to write. If none is due, it returns how long the segment writer may sleep, or 0 if it needs no
-// timer: add then reports the next log.
-func (q *writeBehind) next(now time.Duration) (l *Log, sleep time.Duration) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.urgent) > 0 {
-		l = q.urgent[0]
-		l.backlog.urgent, q.urgent = false, slices.Delete(q.urgent, 0, 1)
-		return l, 0
-	}
-	l = q.queued.first
-	q.timed = l != nil
-	if l == nil {
-		return nil, 0
-	}
-	if left := l.backlog.since + maxWriteDelay - now; left > 0 && q.bytes <= q.soft {
-		return nil, max(left, writeDelaySlack)
-	}
-	return l, 0
-}
-
-// crowded reports whether so many logs are pending that each should wait for a whole piece. The caller holds mu.
-func (q *writeBehind) crowded() bool { return q.queued.len >= manyLogs }
-
-// holdsBurst reports whether writing all that has been pending since a given time would be a burst.
-func (q *writeBehind) holdsBurst(since time.Duration) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.crowded() && q.queued.first.backlog.since < since
-}
-
-// stop releases all current and future waiters.
-func (q *writeBehind) stop() {
-	q.mu.Lock()
-	q.stopped = true
-	q.mu.Unlock()
-	q.space.Broadcast()
 }
 
 // run is the segment writer. It writes pending batches until the engine stops or the disk fails.
@@ -228,19 +140,59 @@ func (q *writeBehind) run(vol *volume.Volume) {
 	}
 }
 
-// writeBehindLock is a held core.WriteBehindLock: the right to write a log's pending batches to its segments.
-type writeBehindLock struct{ l *Log }
-
-// lockWriteBehind waits for the write-behind lock, even if the log is dropped. The caller holds mu.
-func (x *opLocks) lockWriteBehind() writeBehindLock {
-	l := x.l
-	for !l.core.TryLock(core.WriteBehindLock) {
-		l.changed.Wait()
+// next returns a log to write. If none is due, it returns how long the segment writer may sleep, or 0 if it needs no
+// timer: add then reports the next log.
+func (q *writeBehind) next(now time.Duration) (l *Log, sleep time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.urgent) > 0 {
+		l = q.urgent[0]
+		l.backlog.urgent, q.urgent = false, slices.Delete(q.urgent, 0, 1)
+		return l, 0
 	}
-	return writeBehindLock{l}
+	l = q.queued.first
+	q.timed = l != nil
+	if l == nil {
+		return nil, 0
+	}
+	if left := l.backlog.since + maxWriteDelay - now; left > 0 && q.bytes <= q.soft {
+		return nil, max(left, writeDelaySlack)
+	}
+	return l, 0
 }
 
-func (w writeBehindLock) unlock() { w.l.locks.unlock(core.WriteBehindLock) }
+// release subtracts n bytes from a log's backlog. With any left, the log goes to the end of the queue.
+func (q *writeBehind) release(l *Log, n int64) {
+	q.mu.Lock()
+	l.backlog.bytes -= n
+	q.bytes -= n
+	if l.backlog.queued {
+		q.queued.remove(l)
+	}
+	if l.backlog.bytes > 0 {
+		q.queued.push(l, q.now())
+	}
+	fits := q.bytes <= q.hard
+	q.mu.Unlock()
+	if fits {
+		q.space.Broadcast()
+	}
+}
+
+// holdsBurst reports whether writing all that has been pending since a given time would be a burst.
+func (q *writeBehind) holdsBurst(since time.Duration) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.crowded() && q.queued.first.backlog.since < since
+}
+
+// stop releases all current and future waiters.
+func (q *writeBehind) stop() {
+	q.mu.Lock()
+	q.stopped = true
+	q.mu.Unlock()
+	q.space.Broadcast()
+}
 
 // writePending writes the batches that were pending at the call to the log's segments, in the page cache, and makes them
 // readable there. Any goroutine may call it, without the log's lock. Errors come from Volume.Classify. After an error
@@ -272,6 +224,20 @@ func (l *Log) writePendingBelow(end commit.LSN) error {
 	defer w.unlock()
 	return w.write(batches)
 }
+
+// writeBehindLock is a held core.WriteBehindLock: the right to write a log's pending batches to its segments.
+type writeBehindLock struct{ l *Log }
+
+// lockWriteBehind waits for the write-behind lock, even if the log is dropped. The caller holds mu.
+func (x *opLocks) lockWriteBehind() writeBehindLock {
+	l := x.l
+	for !l.core.TryLock(core.WriteBehindLock) {
+		l.changed.Wait()
+	}
+	return writeBehindLock{l}
+}
+
+func (w writeBehindLock) unlock() { w.l.locks.unlock(core.WriteBehindLock) }
 
 // write writes pending batches, and requeues the rest after an error.
 func (w writeBehindLock) write(batches []pending) error {
@@ -371,4 +337,38 @@ func (w writeBehindLock) discard() {
 	}
 	l.unwritten, l.spare, l.behind = nil, nil, 0
 	l.e.writeBehind.release(l, bytes)
+}
+
+// logQueue is a list of logs, linked through their backlogs. The log that has waited longest is first.
+type logQueue struct {
+	first, last *Log
+	len         int
+}
+
+func (q *logQueue) push(l *Log, now time.Duration) {
+	b := &l.backlog
+	b.queued, b.since, b.prev = true, now, q.last
+	if q.last == nil {
+		q.first = l
+	} else {
+		q.last.backlog.next = l
+	}
+	q.last = l
+	q.len++
+}
+
+func (q *logQueue) remove(l *Log) {
+	b := &l.backlog
+	if b.prev == nil {
+		q.first = b.next
+	} else {
+		b.prev.backlog.next = b.next
+	}
+	if b.next == nil {
+		q.last = b.prev
+	} else {
+		b.next.backlog.prev = b.prev
+	}
+	b.queued, b.prev, b.next = false, nil, nil
+	q.len--
 }

@@ -24,32 +24,6 @@ import (
 // Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
 // system), the portion goes into the frame instead.
 
-// mostPlaced returns how many portions of the current group may be placed.
-func (t *publisher) mostPlaced() int {
-	limit := t.e.newLogLimit.Load()
-	if limit == nil || len(t.portions) <= minPlacedPortions {
-		return maxPlacedPortions
-	}
-	return min(max((*limit)()-t.e.OpenSegments(), minPlacedPortions), maxPlacedPortions)
-}
-
-// worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment.
-func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least diskmodel.Threshold, now time.Time) bool {
-	configured, n := t.e.o.WriteOnceBytes, len(s.entries)
-	if configured < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < int64(t.e.leastPlacedBatch()) {
-		return false
-	}
-	if s.bytes/int64(n) >= configured { // Large batches are placed under any load.
-		least.Begin = min(least.Begin, configured)
-	}
-	first := &group[s.entries[0]]
-	continues := first.Position > 0 && first.Ref.(*logSegment).placedEnd == first.Position
-	return s.log.streak.Places(least, s.bytes, continues, now) && first.Ref == group[s.entries[n-1]].Ref
-}
-
-// leastPlacedBatch is the smallest mean size of placed batches.
-func (e *Engine) leastPlacedBatch() int { return int(diskmodel.LeastBatch(e.o.WriteOnceBytes)) }
-
 // writePortions places the portions that are worth it, and makes all of them sendable. It leaves the direct writes in
 // flight, and returns the syncs that must follow the writes.
 func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
@@ -89,6 +63,55 @@ func (t *publisher) choose(group []commit.Entry) {
 		}
 	}
 	t.e.count.placedFrom.Store(lowest)
+}
+
+// mostPlaced returns how many portions of the current group may be placed.
+func (t *publisher) mostPlaced() int {
+	limit := t.e.newLogLimit.Load()
+	if limit == nil || len(t.portions) <= minPlacedPortions {
+		return maxPlacedPortions
+	}
+	return min(max((*limit)()-t.e.OpenSegments(), minPlacedPortions), maxPlacedPortions)
+}
+
+// worthPlacing reports whether a portion is large, consists of large batches, and lies in one segment.
+func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least diskmodel.Threshold, now time.Time) bool {
+	configured, n := t.e.o.WriteOnceBytes, len(s.entries)
+	if configured < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < int64(t.e.leastPlacedBatch()) {
+		return false
+	}
+	if s.bytes/int64(n) >= configured { // Large batches are placed under any load.
+		least.Begin = min(least.Begin, configured)
+	}
+	first := &group[s.entries[0]]
+	continues := first.Position > 0 && first.Ref.(*logSegment).placedEnd == first.Position
+	return s.log.streak.Places(least, s.bytes, continues, now) && first.Ref == group[s.entries[n-1]].Ref
+}
+
+// leastPlacedBatch is the smallest mean size of placed batches.
+func (e *Engine) leastPlacedBatch() int { return int(diskmodel.LeastBatch(e.o.WriteOnceBytes)) }
+
+// link makes the names of the segments durable in which portions are about to be placed. Logs of equal load roll
+// together, so it syncs their directories concurrently. A segment stays unlinked if a resource is exhausted.
+func (t *publisher) link(group []commit.Entry) error {
+	var unlinked []*logSegment
+	for i := range t.portions {
+		s := &t.portions[i]
+		if p := group[s.entries[0]].Ref.(*logSegment); s.chosen && !p.linked.Load() && s.log.ckpt.placing.Load() {
+			unlinked = append(unlinked, p)
+		}
+	}
+	if len(unlinked) == 0 {
+		return nil
+	}
+	// Each sync takes a file descriptor.
+	for i, err := range parallel.Each(unlinked, minPlacedPortions, func(p *logSegment) error { return p.log.dir.Sync() }) {
+		unlinked[i].linked.Store(err == nil)
+		if disk.SyncFailed(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // place starts to write a portion to its segment. A log's first such portion goes into the frame and
@@ -138,33 +161,6 @@ func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error 
 	return nil
 }
 
-func (t *publisher) syncLater(w *disk.WriteOp) {
-	t.syncs = append(t.syncs, disk.SyncOp{File: w.File, Off: w.Off, Len: w.Len()})
-}
-
-// link makes the names of the segments durable in which portions are about to be placed. Logs of equal load roll
-// together, so it syncs their directories concurrently. A segment stays unlinked if a resource is exhausted.
-func (t *publisher) link(group []commit.Entry) error {
-	var unlinked []*logSegment
-	for i := range t.portions {
-		s := &t.portions[i]
-		if p := group[s.entries[0]].Ref.(*logSegment); s.chosen && !p.linked.Load() && s.log.ckpt.placing.Load() {
-			unlinked = append(unlinked, p)
-		}
-	}
-	if len(unlinked) == 0 {
-		return nil
-	}
-	// Each sync takes a file descriptor.
-	for i, err := range parallel.Each(unlinked, minPlacedPortions, func(p *logSegment) error { return p.log.dir.Sync() }) {
-		unlinked[i].linked.Store(err == nil)
-		if disk.SyncFailed(err) {
-			return err
-		}
-	}
-	return nil
-}
-
 // readyToPlace writes the log's write-behind queue, so that the segment ends where the portion begins. It returns false
 // and no error if a resource is exhausted.
 func (p *logSegment) readyToPlace() (bool, error) {
@@ -176,6 +172,10 @@ func (p *logSegment) readyToPlace() (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+func (t *publisher) syncLater(w *disk.WriteOp) {
+	t.syncs = append(t.syncs, disk.SyncOp{File: w.File, Off: w.Off, Len: w.Len()})
 }
 
 // Confirm checks the results of the direct writes.
@@ -240,38 +240,6 @@ func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LS
 	t.run = t.run[:0]
 }
 
-// unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery
-// truncates only a log's last segment, so the one before it must have its final size by then.
-func (t *publisher) unpadRolled(group []commit.Entry) error {
-	for i := range group {
-		if next, ok := group[i].Ref.(*logSegment); ok && group[i].Position == 0 {
-			if p, size := next.log.segments.paddedBefore(next.seg.Base); p != nil {
-				err := t.e.vol.Retry(never, func() error { return p.seg.Unpad(size) })
-				if _ = p.seg.Release(); err != nil { // the sync has reported any error
-					return err
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// paddedBefore returns the padded segment that precedes base, acquired, and its final size; nil if there is none.
-func (x *segmentList) paddedBefore(base batch.Offset) (*logSegment, int64) {
-	x.l.mu.Lock()
-	defer x.l.mu.Unlock()
-	for i := len(x.list) - 1; i >= 0; i-- {
-		if p := x.list[i]; p.seg.Base < base && p.final > 0 {
-			if !p.seg.Padded(p.final) {
-				break
-			}
-			p.seg.Acquire()
-			return p, p.final
-		}
-	}
-	return nil, 0
-}
-
 // A direct write covers whole pages of memory and of the file. So each of its batches is staged: copied to pages of its
 // own in the cache of large batches, at the offset that it has in the file's page. Readers at the end of the log use the
 // same copy. The committer completes each batch's first page with the bytes that precede the batch, and writes the page
@@ -298,16 +266,6 @@ func chunkOf(own Owner) *tail.Chunk {
 	return nil
 }
 
-// reserveStaged returns the memory for a batch of n bytes at pos. ok is false if the cache has no room.
-func (e *Engine) reserveStaged(n int, pos int64) (held batch.Batch, by staged, ok bool) {
-	lead := int(pos % disk.PageSize)
-	pages, chunk := e.large.Reserve(int(disk.PageUp(int64(lead+n))), disk.PageSize)
-	if chunk == nil {
-		return nil, by, false
-	}
-	return pages[lead:][:n:n], staged{chunk}, true
-}
-
 // stagesEarly reports whether Append may stage a batch. Queued batches pin their chunks, and must leave the committer
 // and the readers most of the cache.
 func (a appendOp) stagesEarly() bool {
@@ -328,6 +286,16 @@ func (l *Log) stageAndLock(b batch.Batch, sums *seal.Blocks) (held batch.Batch, 
 	}
 	l.mu.Lock()
 	return held, by, ok
+}
+
+// reserveStaged returns the memory for a batch of n bytes at pos. ok is false if the cache has no room.
+func (e *Engine) reserveStaged(n int, pos int64) (held batch.Batch, by staged, ok bool) {
+	lead := int(pos % disk.PageSize)
+	pages, chunk := e.large.Reserve(int(disk.PageUp(int64(lead+n))), disk.PageSize)
+	if chunk == nil {
+		return nil, by, false
+	}
+	return pages[lead:][:n:n], staged{chunk}, true
 }
 
 // assemble fills in s.write and s.extents for a direct write of a portion. It returns false if the cache has no room.
@@ -366,10 +334,13 @@ func (t *publisher) assemble(s *portion, group []commit.Entry) bool {
 	return true
 }
 
-// splitAtPage divides b at its last page boundary.
-func splitAtPage(b []byte) (whole, partial []byte) {
-	n := len(b) &^ (disk.PageSize - 1)
-	return b[:n], b[n:]
+// lastPage returns the bytes between the last page boundary and end, where the segment ends.
+func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
+	if end == p.partialEnd {
+		return p.partial, true
+	}
+	b = make([]byte, end%disk.PageSize)
+	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
 }
 
 // pagesOf returns the pages that hold a batch at the offset of its position, and stages it if there are none. They are
@@ -390,13 +361,42 @@ func (t *publisher) pagesOf(e *commit.Entry) (pages []byte, chunk *tail.Chunk) {
 	return pages, by.Chunk
 }
 
-// lastPage returns the bytes between the last page boundary and end, where the segment ends.
-func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
-	if end == p.partialEnd {
-		return p.partial, true
+// splitAtPage divides b at its last page boundary.
+func splitAtPage(b []byte) (whole, partial []byte) {
+	n := len(b) &^ (disk.PageSize - 1)
+	return b[:n], b[n:]
+}
+
+// unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery
+// truncates only a log's last segment, so the one before it must have its final size by then.
+func (t *publisher) unpadRolled(group []commit.Entry) error {
+	for i := range group {
+		if next, ok := group[i].Ref.(*logSegment); ok && group[i].Position == 0 {
+			if p, size := next.log.segments.paddedBefore(next.seg.Base); p != nil {
+				err := t.e.vol.Retry(never, func() error { return p.seg.Unpad(size) })
+				if _ = p.seg.Release(); err != nil { // the sync has reported any error
+					return err
+				}
+			}
+		}
 	}
-	b = make([]byte, end%disk.PageSize)
-	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
+	return nil
+}
+
+// paddedBefore returns the padded segment that precedes base, acquired, and its final size; nil if there is none.
+func (x *segmentList) paddedBefore(base batch.Offset) (*logSegment, int64) {
+	x.l.mu.Lock()
+	defer x.l.mu.Unlock()
+	for i := len(x.list) - 1; i >= 0; i-- {
+		if p := x.list[i]; p.seg.Base < base && p.final > 0 {
+			if !p.seg.Padded(p.final) {
+				break
+			}
+			p.seg.Acquire()
+			return p, p.final
+		}
+	}
+	return nil, 0
 }
 
 // draft adds the batch at the end of the log to the segment's seal if direct writes are likely, so that sealing need not

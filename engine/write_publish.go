@@ -29,6 +29,27 @@ type publisher struct {
 
 var _ commit.Target = (*publisher)(nil)
 
+// portion is one log's batches in the group that the committer is working on.
+type portion struct {
+	log     *Log
+	entries []int // indexes into the group, in order
+	bytes   int64
+	borrows bool          // some batches are in the caller's memory or staged, and must be released soon
+	extents []tail.Extent // where the caches hold the batches, if they do
+
+	chosen bool         // for placing, which may still fail
+	placed bool         // the batches go straight to their segment, and not into the frame
+	direct bool         // and bypass the page cache
+	write  disk.WriteOp // of a placed portion. Its File is open until the group is finished
+}
+
+func (s *portion) setPlaced(group []commit.Entry, placed bool) {
+	s.placed = placed
+	for _, i := range s.entries {
+		group[i].Placed = placed
+	}
+}
+
 // Write prepares a group for its flush. It writes an unlogged group to its segments. For a logged group it places the
 // large portions, and makes all portions sendable.
 func (t *publisher) Write(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
@@ -43,6 +64,32 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) (commit.Placement,
 		return commit.Placement{}, t.writeUnlogged(group)
 	}
 	return t.writePortions(group, q)
+}
+
+// split divides a group into portions.
+func (t *publisher) split(group []commit.Entry) {
+	t.bytes = 0
+	for i := range group {
+		p, ok := group[i].Ref.(*logSegment)
+		if !ok {
+			continue
+		}
+		l := p.log
+		t.bytes += int64(len(group[i].Batch))
+		if l.portion == 0 {
+			n := len(t.portions)
+			t.portions = slices.Grow(t.portions, 1)[:n+1]
+			old := &t.portions[n]
+			*old = portion{log: l, entries: old.entries[:0], extents: old.extents[:0], write: disk.WriteOp{Bufs: old.write.Bufs[:0]}}
+			l.portion = n + 1
+		}
+		s := &t.portions[l.portion-1]
+		_, cached := group[i].Owner.(*tail.Chunk)
+		s.entries, s.bytes, s.borrows = append(s.entries, i), s.bytes+int64(len(group[i].Batch)), s.borrows || !cached
+	}
+	for i := range t.portions {
+		t.portions[i].log.portion = 0
+	}
 }
 
 // writeUnlogged does one write for each run of adjacent batches.
@@ -112,6 +159,20 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	return nil
 }
 
+// appends describes the current group to the pacer.
+func (t *publisher) appends() pace.Appends {
+	a := pace.Appends{Bytes: t.bytes}
+	for i := range t.portions {
+		switch s := &t.portions[i]; {
+		case s.placed:
+			a.Placed += s.bytes
+		case t.unlogged && s.log.opts().Durability == PageCache && s.log.opts().FlushRecords == 0:
+			a.Unsynced += s.bytes
+		}
+	}
+	return a
+}
+
 // enlist moves the batches of a portion to its log's write-behind queue, where readers find them as soon as they are
 // flushed. The queue owns them from then on.
 func (t *publisher) enlist(s *portion, group []commit.Entry, at commit.LSN) {
@@ -169,6 +230,22 @@ func (t *publisher) notify(l *Log) {
 	l.tasks.flushLater()
 }
 
+// finish resets the publisher after a group, and releases the cache chunks that it pinned.
+func (t *publisher) finish() {
+	for i := range t.portions {
+		s := &t.portions[i]
+		if s.write.File != nil {
+			_ = s.write.File.Close() // the sync has reported any error
+		}
+		clear(s.write.Bufs)
+		s.log, s.write.File = nil, nil
+	}
+	for _, chunk := range t.held {
+		chunk.Release()
+	}
+	t.portions, t.held = t.portions[:0], t.held[:0]
+}
+
 // Full requests a checkpoint.
 func (t *publisher) Full() { t.e.checkpoints.request() }
 
@@ -189,109 +266,8 @@ func (t *publisher) Failed(err error, entries []commit.Entry) {
 	}
 }
 
-// portion is one log's batches in the group that the committer is working on.
-type portion struct {
-	log     *Log
-	entries []int // indexes into the group, in order
-	bytes   int64
-	borrows bool          // some batches are in the caller's memory or staged, and must be released soon
-	extents []tail.Extent // where the caches hold the batches, if they do
-
-	chosen bool         // for placing, which may still fail
-	placed bool         // the batches go straight to their segment, and not into the frame
-	direct bool         // and bypass the page cache
-	write  disk.WriteOp // of a placed portion. Its File is open until the group is finished
-}
-
-func (s *portion) setPlaced(group []commit.Entry, placed bool) {
-	s.placed = placed
-	for _, i := range s.entries {
-		group[i].Placed = placed
-	}
-}
-
-// appends describes the current group to the pacer.
-func (t *publisher) appends() pace.Appends {
-	a := pace.Appends{Bytes: t.bytes}
-	for i := range t.portions {
-		switch s := &t.portions[i]; {
-		case s.placed:
-			a.Placed += s.bytes
-		case t.unlogged && s.log.opts().Durability == PageCache && s.log.opts().FlushRecords == 0:
-			a.Unsynced += s.bytes
-		}
-	}
-	return a
-}
-
-// split divides a group into portions.
-func (t *publisher) split(group []commit.Entry) {
-	t.bytes = 0
-	for i := range group {
-		p, ok := group[i].Ref.(*logSegment)
-		if !ok {
-			continue
-		}
-		l := p.log
-		t.bytes += int64(len(group[i].Batch))
-		if l.portion == 0 {
-			n := len(t.portions)
-			t.portions = slices.Grow(t.portions, 1)[:n+1]
-			old := &t.portions[n]
-			*old = portion{log: l, entries: old.entries[:0], extents: old.extents[:0], write: disk.WriteOp{Bufs: old.write.Bufs[:0]}}
-			l.portion = n + 1
-		}
-		s := &t.portions[l.portion-1]
-		_, cached := group[i].Owner.(*tail.Chunk)
-		s.entries, s.bytes, s.borrows = append(s.entries, i), s.bytes+int64(len(group[i].Batch)), s.borrows || !cached
-	}
-	for i := range t.portions {
-		t.portions[i].log.portion = 0
-	}
-}
-
-// finish resets the publisher after a group, and releases the cache chunks that it pinned.
-func (t *publisher) finish() {
-	for i := range t.portions {
-		s := &t.portions[i]
-		if s.write.File != nil {
-			_ = s.write.File.Close() // the sync has reported any error
-		}
-		clear(s.write.Bufs)
-		s.log, s.write.File = nil, nil
-	}
-	for _, chunk := range t.held {
-		chunk.Release()
-	}
-	t.portions, t.held = t.portions[:0], t.held[:0]
-}
-
 // An unlogged log acknowledges batches from the page cache. This file has the syncs that bound what a power cut takes from it: by
 // time (LogOptions.FlushInterval) and by count (LogOptions.FlushRecords).
-
-// flushLater schedules the sync of an Interval log. The caller holds mu.
-func (x *pendingTasks) flushLater() {
-	l := x.l
-	if l.opts().Durability != Interval || x.timer != nil || l.core.Closed() {
-		return
-	}
-	x.timer = time.AfterFunc(l.opts().FlushInterval, func() {
-		l.mu.Lock()
-		x.timer = nil
-		x.requestLocked(taskSync)
-		l.mu.Unlock()
-	})
-}
-
-// sync is the task that flushLater schedules. After a shortage it tries again one interval later.
-func (x *pendingTasks) sync() {
-	l := x.l
-	if err := l.e.vol.Classify(l.e.syncLogs(l)); err != nil && l.e.Err() == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		x.flushLater()
-	}
-}
 
 // syncByCount syncs the logs that a written group has brought to LogOptions.FlushRecords, before the group is acknowledged.
 func (t *publisher) syncByCount() error {
@@ -315,6 +291,30 @@ func (s *portion) records(group []commit.Entry) (n int64) {
 		n += int64(group[i].Batch.LastOffsetDelta()) + 1
 	}
 	return n
+}
+
+// flushLater schedules the sync of an Interval log. The caller holds mu.
+func (x *pendingTasks) flushLater() {
+	l := x.l
+	if l.opts().Durability != Interval || x.timer != nil || l.core.Closed() {
+		return
+	}
+	x.timer = time.AfterFunc(l.opts().FlushInterval, func() {
+		l.mu.Lock()
+		x.timer = nil
+		x.requestLocked(taskSync)
+		l.mu.Unlock()
+	})
+}
+
+// sync is the task that flushLater schedules. After a shortage it tries again one interval later.
+func (x *pendingTasks) sync() {
+	l := x.l
+	if err := l.e.vol.Classify(l.e.syncLogs(l)); err != nil && l.e.Err() == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		x.flushLater()
+	}
 }
 
 // syncLogs makes everything durable that is written to the logs' segments, including the names of new segments. Errors:

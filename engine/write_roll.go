@@ -15,25 +15,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
-// segmentListLock is a held core.SegmentListLock: the right to change a log's files and its segment list.
-type segmentListLock struct{ l *Log }
-
-func (t segmentListLock) unlock() { t.l.locks.unlock(core.SegmentListLock) }
-
-// lockSegmentList waits for the segment-list lock. It returns false if the log is dropped.
-func (x *opLocks) lockSegmentList() (t segmentListLock, ok bool) {
-	return segmentListLock{x.l}, x.lock(core.SegmentListLock)
+// hasSpace reports whether the active segment can take a batch now. The caller holds mu.
+func (x *segmentList) hasSpace(n need) bool {
+	return !x.mustRoll(n) && !x.rollsOnAppend() && x.tail+n.bytes <= x.list[len(x.list)-1].seg.Allocated()
 }
 
 // need is the bytes and offsets that a batch needs in a segment.
 type need struct{ bytes, offsets int64 }
 
 func needOf(b batch.Batch) need { return need{int64(len(b)), int64(b.LastOffsetDelta())} }
-
-// hasSpace reports whether the active segment can take a batch now. The caller holds mu.
-func (x *segmentList) hasSpace(n need) bool {
-	return !x.mustRoll(n) && !x.rollsOnAppend() && x.tail+n.bytes <= x.list[len(x.list)-1].seg.Allocated()
-}
 
 // mustRoll reports whether a batch needs a new segment. An empty segment takes a batch of any size. The caller holds
 // mu.
@@ -42,12 +32,6 @@ func (x *segmentList) mustRoll(n need) bool {
 	seg := x.list[len(x.list)-1].seg
 	return x.tail > 0 && (x.tooLarge(x.tail+n.bytes) || seg.Aborted().Full()) ||
 		int64(l.core.Next-seg.Base)+n.offsets > segment.MaxRelative
-}
-
-// growth is a roll or preallocation in progress. The log's lock guards it.
-type growth struct {
-	done bool
-	err  error
 }
 
 // awaitSpace waits until there may be space for a batch. One separate goroutine allocates for all waiters, so that they
@@ -79,6 +63,12 @@ func (a appendOp) awaitSpace(n need) error {
 	return g.err
 }
 
+// growth is a roll or preallocation in progress. The log's lock guards it.
+type growth struct {
+	done bool
+	err  error
+}
+
 // makeSpace rolls or extends the active segment for a batch (E5).
 func (x *segmentList) makeSpace(n need) error {
 	l := x.l
@@ -107,6 +97,16 @@ func (x *segmentList) makeSpace(n need) error {
 	l.mu.Unlock()
 	return t.reserve(seg, end)
 }
+
+// segmentListLock is a held core.SegmentListLock: the right to change a log's files and its segment list.
+type segmentListLock struct{ l *Log }
+
+// lockSegmentList waits for the segment-list lock. It returns false if the log is dropped.
+func (x *opLocks) lockSegmentList() (t segmentListLock, ok bool) {
+	return segmentListLock{x.l}, x.lock(core.SegmentListLock)
+}
+
+func (t segmentListLock) unlock() { t.l.locks.unlock(core.SegmentListLock) }
 
 // roll starts a new segment. Appends are paused meanwhile, so it starts at the next offset. The caller holds mu, and
 // roll releases it.
@@ -175,34 +175,6 @@ func (x *segmentList) rollEmpty(to batch.Offset) error {
 	return t.roll(l.opts().reclaimUse())
 }
 
-// runsShort reports whether to preallocate now, so that Append need not wait later. The caller holds mu.
-func (x *segmentList) runsShort() bool {
-	l := x.l
-	had := x.list[len(x.list)-1].seg.Allocated()
-	return had < l.opts().SegmentBytes && had-x.tail <= growStep(had)/2
-}
-
-// growAhead preallocates in the background. If the segment-list lock is held, which may last long, the next batch
-// requests it again.
-func (x *pendingTasks) growAhead() {
-	l := x.l
-	if !l.locks.tryLock(core.SegmentListLock, 0) {
-		return
-	}
-	t := segmentListLock{l}
-	defer t.unlock()
-	l.mu.Lock()
-	if l.core.Closed() || !l.segments.runsShort() {
-		l.mu.Unlock()
-		return
-	}
-	seg := l.segments.list[len(l.segments.list)-1].seg
-	l.mu.Unlock()
-	_ = t.reserve(seg, seg.Allocated()+1) // an append that finds no space gets the error
-}
-
-func growStep(had int64) int64 { return min(max(had/4, minStep), maxStep) }
-
 // reserve preallocates the segment to at least need bytes. If the usual step does not fit, it takes the smallest.
 func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
 	l := t.l
@@ -233,100 +205,84 @@ func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
 	return nil
 }
 
-// removeTrimmed removes the segments that lie entirely below the log start from the list, unless the segment-list lock
-// is held. The caller holds mu.
-func (x *segmentList) removeTrimmed() {
+func growStep(had int64) int64 { return min(max(had/4, minStep), maxStep) }
+
+// runsShort reports whether to preallocate now, so that Append need not wait later. The caller holds mu.
+func (x *segmentList) runsShort() bool {
 	l := x.l
-	if l.core.Held(core.SegmentListLock) || x.frozen {
+	had := x.list[len(x.list)-1].seg.Allocated()
+	return had < l.opts().SegmentBytes && had-x.tail <= growStep(had)/2
+}
+
+// growAhead preallocates in the background. If the segment-list lock is held, which may last long, the next batch
+// requests it again.
+func (x *pendingTasks) growAhead() {
+	l := x.l
+	if !l.locks.tryLock(core.SegmentListLock, 0) {
 		return
 	}
-	n, deleted := 0, x.deletedSoFar()
-	for n+1 < len(x.list) && x.list[n+1].seg.Base <= l.core.Start {
-		l.ckpt.obsolete = append(l.ckpt.obsolete, x.list[n].seg)
-		deleted.To, deleted.MaxTimestamp = x.list[n+1].seg.Base, max(deleted.MaxTimestamp, x.list[n].seg.Newest().Time)
-		n++
-	}
-	x.list, x.deleted = x.list[n:], deleted
-	if n > 0 {
-		l.ckpt.startStale = l.ckpt.startStale || l.state.Producers.Len() > 0
-		l.e.checkpoints.due.Store(true)
-		if l.e.vol.Full() { // the files are deleted only after a checkpoint
-			l.e.checkpoints.request()
-		}
-	}
-}
-
-// deleteSegments deletes removed segments: their names at once, and their contents when the last reader is done. A
-// dropped log's segments are deleted with its directory.
-func (x *pendingTasks) deleteSegments() {
-	l := x.l
-	if !l.locks.tryLock(core.SegmentListLock, taskDelete) {
+	t := segmentListLock{l}
+	defer t.unlock()
+	l.mu.Lock()
+	if l.core.Closed() || !l.segments.runsShort() {
+		l.mu.Unlock()
 		return
 	}
-	defer segmentListLock{l}.unlock()
-	l.mu.Lock()
-	segs := l.ckpt.deletable
-	l.ckpt.deletable = nil
+	seg := l.segments.list[len(l.segments.list)-1].seg
 	l.mu.Unlock()
-	for _, seg := range segs {
-		if err := l.e.vol.ClassifyOpen(l.dir.Hide(seg.Base)); err != nil {
-			l.e.o.Logger.Warn("cannot remove a deleted segment; retrying after the next checkpoint", "log", l.name,
-				"segment", int64(seg.Base), "err", err)
-			l.ckpt.markObsolete([]*segment.Segment{seg})
-			continue
-		}
-		l.ckpt.retire(seg)
-	}
-}
-
-// markObsolete schedules the segments' files for deletion after the next checkpoint.
-func (x *checkpointState) markObsolete(segs []*segment.Segment) {
-	l := x.l
-	l.mu.Lock()
-	open := !l.core.Dropped() && len(l.segments.list) > 0
-	if open {
-		x.obsolete = append(x.obsolete, segs...)
-	}
-	l.mu.Unlock()
-	if !open { // they are deleted with the directory, or when the log is next opened
-		segment.ReleaseAll(segs)
-	}
-}
-
-// retire releases a segment whose name is gone. Its last reader queues the file for deletion, and the next Open deletes
-// any that remain.
-func (x *checkpointState) retire(seg *segment.Segment) {
-	l := x.l
-	warn := func(err error) {
-		if err != nil {
-			l.e.o.Logger.Warn("cannot free a deleted segment's space until the log is reopened", "log", l.name,
-				"segment", int64(seg.Base), "err", err)
-		}
-	}
-	warn(seg.Retire(func(f disk.File) {
-		if !l.e.deleteLater(seg.Size(), func() { warn(l.dir.Sweep(seg.Base, f, l.e.paceDeletion)) }) {
-			warn(errors.Join(errQueueClosed, f.Close()))
-		}
-	}))
+	_ = t.reserve(seg, seg.Allocated()+1) // an append that finds no space gets the error
 }
 
 // Segment ages use the monotonic clock, because the wall clock may be wrong. Only wall times, of records and of files,
 // survive a restart. The engine converts them to monotonic times before the process start when a segment is opened or
 // first examined, so a later clock jump makes nothing older.
 
-// minTimestamp is the earliest plausible record timestamp. Producers send earlier ones by mistake (usually 0 or -1),
-// which must not get a segment deleted at once.
-var minTimestamp = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
+// rollsOnAppend reports whether the next batch should begin a new segment because of the active one's age. It reads the
+// clock only if the segment gets too old before the next retention check. The caller holds mu.
+func (x *segmentList) rollsOnAppend() bool {
+	e := x.l.e
+	nextCheck := time.Duration(e.housekeeper.lastCheck.Load()) + min(e.o.TidyInterval, math.MaxInt64/2)
+	return x.tail > 0 && x.tooOld(nextCheck) && !x.list[len(x.list)-1].rollTried && x.tooOld(e.vol.Elapsed())
+}
 
-// maxProducerLead is how far ahead a plausible record timestamp can be. No file time outweighs it.
-const maxProducerLead = 24 * time.Hour
-
-// since returns the age of a wall time, or 0 and false if the time is implausible.
-func since(at, now time.Time) (ago time.Duration, ok bool) {
-	if at.Before(minTimestamp) || at.After(now) {
-		return 0, false
+// rollOld rolls an active segment that is too old although no batch follows, so that its records can be deleted or
+// compacted.
+func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
+	l := x.l
+	if l.opts().SegmentAge == 0 {
+		return nil
 	}
-	return now.Sub(at), true
+	t, ok := l.locks.lockSegmentList()
+	if !ok {
+		return nil
+	}
+	defer t.unlock()
+	if err := t.readFirstTime(now, elapsed); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	if l.core.Closed() || x.tail == 0 || !x.tooOld(elapsed) {
+		l.mu.Unlock()
+		return nil
+	}
+	return t.roll(l.opts().reclaimUse())
+}
+
+// tooOld reports whether the active segment, which has records, is older than SegmentAge. The caller holds mu.
+func (x *segmentList) tooOld(elapsed time.Duration) bool {
+	p, limit := x.list[len(x.list)-1], x.l.opts().SegmentAge
+	age := elapsed - p.first
+	return limit > 0 && age > limit-p.jitter() && (age >= scarceAge || !x.rationed())
+}
+
+// jitter returns how long before SegmentAge the segment is rolled. It is pseudo-random and stable for a segment.
+func (p *logSegment) jitter() time.Duration {
+	l := p.log
+	most := min(l.opts().SegmentJitter, l.opts().SegmentAge)
+	if most <= 0 {
+		return 0
+	}
+	return time.Duration(rand.NewPCG(l.id, uint64(p.seg.Base)).Uint64() % uint64(most))
 }
 
 // initAge estimates the age of an existing segment from its file times, until readFirstTime refines it. The caller
@@ -340,23 +296,6 @@ func (p *logSegment) initAge() {
 		p.touched -= idle
 		p.first -= max(ago, idle)
 	}
-}
-
-// age returns the age of the segment's newest record, for retention and compaction. It goes by the record's timestamp,
-// but is at least the time since the last write in this run. For an implausible timestamp, such as the year 9999, it
-// uses the file time. The caller holds log.mu.
-func (p *logSegment) age(now time.Time, elapsed time.Duration) time.Duration {
-	idle, newest := elapsed-p.touched, time.UnixMilli(p.seg.Newest().Time)
-	if wall := p.log.e.vol.LimitedTime(); wall.Before(now) { // the clock was set back since, and may have dated the newest record
-		now = wall
-	}
-	if ago, ok := since(p.log.e.vol.Redate(newest), now); ok {
-		return max(ago, min(idle, elapsed))
-	}
-	if ahead := newest.Sub(p.log.e.vol.LatestTime()); newest.After(now) && ahead <= maxProducerLead {
-		return min(idle, elapsed)
-	}
-	return idle
 }
 
 // readFirstTime dates the active segment by its first batch, once, if an earlier run wrote it.
@@ -393,50 +332,111 @@ func (p *logSegment) firstTime() (time.Time, error) {
 	return time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()), nil
 }
 
-// tooOld reports whether the active segment, which has records, is older than SegmentAge. The caller holds mu.
-func (x *segmentList) tooOld(elapsed time.Duration) bool {
-	p, limit := x.list[len(x.list)-1], x.l.opts().SegmentAge
-	age := elapsed - p.first
-	return limit > 0 && age > limit-p.jitter() && (age >= scarceAge || !x.rationed())
+// age returns the age of the segment's newest record, for retention and compaction. It goes by the record's timestamp,
+// but is at least the time since the last write in this run. For an implausible timestamp, such as the year 9999, it
+// uses the file time. The caller holds log.mu.
+func (p *logSegment) age(now time.Time, elapsed time.Duration) time.Duration {
+	idle, newest := elapsed-p.touched, time.UnixMilli(p.seg.Newest().Time)
+	if wall := p.log.e.vol.LimitedTime(); wall.Before(now) { // the clock was set back since, and may have dated the newest record
+		now = wall
+	}
+	if ago, ok := since(p.log.e.vol.Redate(newest), now); ok {
+		return max(ago, min(idle, elapsed))
+	}
+	if ahead := newest.Sub(p.log.e.vol.LatestTime()); newest.After(now) && ahead <= maxProducerLead {
+		return min(idle, elapsed)
+	}
+	return idle
 }
 
-// rollsOnAppend reports whether the next batch should begin a new segment because of the active one's age. It reads the
-// clock only if the segment gets too old before the next retention check. The caller holds mu.
-func (x *segmentList) rollsOnAppend() bool {
-	e := x.l.e
-	nextCheck := time.Duration(e.housekeeper.lastCheck.Load()) + min(e.o.TidyInterval, math.MaxInt64/2)
-	return x.tail > 0 && x.tooOld(nextCheck) && !x.list[len(x.list)-1].rollTried && x.tooOld(e.vol.Elapsed())
+// since returns the age of a wall time, or 0 and false if the time is implausible.
+func since(at, now time.Time) (ago time.Duration, ok bool) {
+	if at.Before(minTimestamp) || at.After(now) {
+		return 0, false
+	}
+	return now.Sub(at), true
 }
 
-// rollOld rolls an active segment that is too old although no batch follows, so that its records can be deleted or
-// compacted.
-func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
+// minTimestamp is the earliest plausible record timestamp. Producers send earlier ones by mistake (usually 0 or -1),
+// which must not get a segment deleted at once.
+var minTimestamp = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// maxProducerLead is how far ahead a plausible record timestamp can be. No file time outweighs it.
+const maxProducerLead = 24 * time.Hour
+
+// removeTrimmed removes the segments that lie entirely below the log start from the list, unless the segment-list lock
+// is held. The caller holds mu.
+func (x *segmentList) removeTrimmed() {
 	l := x.l
-	if l.opts().SegmentAge == 0 {
-		return nil
+	if l.core.Held(core.SegmentListLock) || x.frozen {
+		return
 	}
-	t, ok := l.locks.lockSegmentList()
-	if !ok {
-		return nil
+	n, deleted := 0, x.deletedSoFar()
+	for n+1 < len(x.list) && x.list[n+1].seg.Base <= l.core.Start {
+		l.ckpt.obsolete = append(l.ckpt.obsolete, x.list[n].seg)
+		deleted.To, deleted.MaxTimestamp = x.list[n+1].seg.Base, max(deleted.MaxTimestamp, x.list[n].seg.Newest().Time)
+		n++
 	}
-	defer t.unlock()
-	if err := t.readFirstTime(now, elapsed); err != nil {
-		return err
+	x.list, x.deleted = x.list[n:], deleted
+	if n > 0 {
+		l.ckpt.startStale = l.ckpt.startStale || l.state.Producers.Len() > 0
+		l.e.checkpoints.due.Store(true)
+		if l.e.vol.Full() { // the files are deleted only after a checkpoint
+			l.e.checkpoints.request()
+		}
 	}
-	l.mu.Lock()
-	if l.core.Closed() || x.tail == 0 || !x.tooOld(elapsed) {
-		l.mu.Unlock()
-		return nil
-	}
-	return t.roll(l.opts().reclaimUse())
 }
 
-// jitter returns how long before SegmentAge the segment is rolled. It is pseudo-random and stable for a segment.
-func (p *logSegment) jitter() time.Duration {
-	l := p.log
-	most := min(l.opts().SegmentJitter, l.opts().SegmentAge)
-	if most <= 0 {
-		return 0
+// markObsolete schedules the segments' files for deletion after the next checkpoint.
+func (x *checkpointState) markObsolete(segs []*segment.Segment) {
+	l := x.l
+	l.mu.Lock()
+	open := !l.core.Dropped() && len(l.segments.list) > 0
+	if open {
+		x.obsolete = append(x.obsolete, segs...)
 	}
-	return time.Duration(rand.NewPCG(l.id, uint64(p.seg.Base)).Uint64() % uint64(most))
+	l.mu.Unlock()
+	if !open { // they are deleted with the directory, or when the log is next opened
+		segment.ReleaseAll(segs)
+	}
+}
+
+// deleteSegments deletes removed segments: their names at once, and their contents when the last reader is done. A
+// dropped log's segments are deleted with its directory.
+func (x *pendingTasks) deleteSegments() {
+	l := x.l
+	if !l.locks.tryLock(core.SegmentListLock, taskDelete) {
+		return
+	}
+	defer segmentListLock{l}.unlock()
+	l.mu.Lock()
+	segs := l.ckpt.deletable
+	l.ckpt.deletable = nil
+	l.mu.Unlock()
+	for _, seg := range segs {
+		if err := l.e.vol.ClassifyOpen(l.dir.Hide(seg.Base)); err != nil {
+			l.e.o.Logger.Warn("cannot remove a deleted segment; retrying after the next checkpoint", "log", l.name,
+				"segment", int64(seg.Base), "err", err)
+			l.ckpt.markObsolete([]*segment.Segment{seg})
+			continue
+		}
+		l.ckpt.retire(seg)
+	}
+}
+
+// retire releases a segment whose name is gone. Its last reader queues the file for deletion, and the next Open deletes
+// any that remain.
+func (x *checkpointState) retire(seg *segment.Segment) {
+	l := x.l
+	warn := func(err error) {
+		if err != nil {
+			l.e.o.Logger.Warn("cannot free a deleted segment's space until the log is reopened", "log", l.name,
+				"segment", int64(seg.Base), "err", err)
+		}
+	}
+	warn(seg.Retire(func(f disk.File) {
+		if !l.e.deleteLater(seg.Size(), func() { warn(l.dir.Sweep(seg.Base, f, l.e.paceDeletion)) }) {
+			warn(errors.Join(errQueueClosed, f.Close()))
+		}
+	}))
 }
