@@ -15,40 +15,61 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
+// This file is one log's part of a checkpoint (checkpoint.go). capture returns the log's entry in the checkpoint file,
+// and the work to do before and after that file is written.
+//
+// The rest of the file makes the log's two snapshots (internal/logstate). The start snapshot keeps the producer state of
+// deleted segments, which nothing else records, so it is written before they are deleted. The state snapshot spares
+// a start from reading the segments below it, and may be skipped.
+
 // checkpointState holds what a checkpoint records about a log besides its offsets, and the log's work for the next
 // checkpoint. The log's lock guards it.
 type checkpointState struct {
 	l           *Log
-	lsn         commit.LSN   // of the last frame that is written to the segments
-	truncations uint32       // number of Truncate calls
-	trimLSN     commit.LSN   // of the last trim in this run
-	trimTarget  batch.Offset // start offset of the last queued trim
+	lsn         commit.LSN   // the LSN of the last frame whose batches are written to the segments
+	truncations uint32       // the number of Truncate calls
+	trimLSN     commit.LSN   // the LSN of the last trim in this run
+	trimTarget  batch.Offset // the start offset of the last queued trim
 	compacted   bool         // the log may have offset gaps
-	gaps        bool         // a checkpoint has recorded compacted
+	gaps        bool         // a checkpoint has recorded the compacted flag, so a follower may accept gaps
 	cleaned     batch.Offset // where the last compaction ended
 	initialSync uint32       // see commit.LogState.InitialSync
 	unlogging   bool         // batches may bypass the commit log after the next checkpoint
 	placing     atomic.Bool  // the commit log has announced that batches may be placed (write_place.go)
 	truncating  bool         // Truncate has not yet removed the bytes beyond the end
 
-	dirDirty      bool               // the directory has unsynced entries
-	startStale    bool               // the start snapshot must be rewritten
-	obsolete      []*segment.Segment // removed from the log; deletable after the next checkpoint
-	deletable     []*segment.Segment // their files may be deleted now
-	sinceSnapshot int64              // bytes written since the last snapshot
-	draft         snapshotDraft      // of the next snapshot
-	completed     completedSnapshot  // the latest snapshot, held until all its records are committed
+	// dirDirty is set if the log's directory has unsynced entries.
+	dirDirty bool
+	// startStale is set if the start snapshot must be rewritten.
+	startStale bool
+	// obsolete holds segments that have left the log, but that the checkpoint on disk may refer to. The next checkpoint
+	// moves them to deletable, and deleteSegments then deletes their files.
+	obsolete  []*segment.Segment
+	deletable []*segment.Segment
+
+	// sinceSnapshot counts the bytes written since the last state snapshot.
+	sinceSnapshot int64
+	// The next state snapshot is a draft until its batches are written, and then completed until they are committed.
+	draft     snapshotDraft
+	completed completedSnapshot
 }
 
-// checkpointWork is what a checkpoint must do for one log before and after the checkpoint file is written.
+// checkpointWork is what a checkpoint must do for one log.
 type checkpointWork struct {
-	log           *Log
-	dirty         []*logSegment      // sync before; acquired
-	dirDirty      bool               // sync the directory before
-	obsolete      []*segment.Segment // delete after
-	startSnapshot []byte             // write before; nil if the existing one is valid
-	snapshot      []byte             // write after, if not nil
-	since         int64              // bytes written since the previous snapshot
+	log *Log
+
+	// Before the checkpoint file is written, the dirty segments are synced, the start snapshot is written unless it is
+	// nil, and the directory is synced if dirDirty is set. capture has acquired the dirty segments.
+	dirty         []*logSegment
+	startSnapshot []byte
+	dirDirty      bool
+
+	// Afterwards, the obsolete segments are deleted, and the state snapshot is written unless it is nil.
+	obsolete []*segment.Segment
+	snapshot []byte
+
+	// since is the log's sinceSnapshot at the capture, which requeue restores.
+	since int64
 }
 
 // capture returns the log's entry for a checkpoint, and the work needed to make that entry durable.
@@ -56,17 +77,27 @@ func (x *checkpointState) capture(snapshots *snapshotBudget) (s commit.LogState,
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	// The entry ends with what is written to the segments. Recovery replays later batches from the commit log.
 	s = commit.LogState{
 		ID: l.id, Name: l.name, Start: l.core.Start, End: l.core.Written, LSN: x.lsn, Truncations: x.truncations,
 		Unlogged: l.opts().Durability != Fsync || x.unlogging, Truncating: x.truncating,
 		Compacted: x.compacted, Cleaned: x.cleaned, InitialSync: x.initialSync, Placing: x.placing.Load(),
 	}
+
+	// The checkpoint takes over the log's outstanding work. If it fails, requeue hands the work back.
 	d = checkpointWork{log: l, dirDirty: x.dirDirty, obsolete: x.obsolete, since: x.sinceSnapshot}
 	d.snapshot = x.snapshot(snapshots)
 	if x.startStale {
-		d.startSnapshot, d.dirDirty = x.startSnapshot(), true
+		d.startSnapshot = x.startSnapshot()
+		d.dirDirty = true
 	}
-	x.dirDirty, x.startStale, x.obsolete = false, false, nil
+	x.dirDirty = false
+	x.startStale = false
+	x.obsolete = nil
+
+	// The entry names the last segment that has batches or is an anchor, or else the first. For each earlier segment
+	// that is not sealed yet, it also keeps the checksum of the batch headers, which no other file stores.
 	var last *logSegment
 	for i, p := range l.segments.list {
 		if i == 0 || p.seg.Size() > 0 || p.anchor {
@@ -74,11 +105,14 @@ func (x *checkpointState) capture(snapshots *snapshotBudget) (s commit.LogState,
 				s.Rolled = append(s.Rolled, commit.Chain{Base: s.Segment, Prefix: s.Prefix})
 			}
 			last = p
-			s.Segment, s.Position, s.Prefix = p.seg.Base, p.seg.Size(), p.seg.PrefixSum()
+			s.Segment = p.seg.Base
+			s.Position = p.seg.Size()
+			s.Prefix = p.seg.PrefixSum()
 		}
 		if p.dirty {
 			p.seg.Acquire()
-			d.dirty, p.dirty = append(d.dirty, p), false
+			d.dirty = append(d.dirty, p)
+			p.dirty = false
 		}
 	}
 	return s, d
@@ -90,7 +124,8 @@ func (d *checkpointWork) requeue() {
 	l.ckpt.markObsolete(d.obsolete)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ckpt.dirDirty, l.ckpt.startStale = l.ckpt.dirDirty || d.dirDirty, l.ckpt.startStale || d.startSnapshot != nil
+	l.ckpt.dirDirty = l.ckpt.dirDirty || d.dirDirty
+	l.ckpt.startStale = l.ckpt.startStale || d.startSnapshot != nil
 	if d.snapshot != nil {
 		l.ckpt.sinceSnapshot += d.since
 	}
@@ -112,7 +147,9 @@ func (d *checkpointWork) deleteObsolete() {
 		l.tasks.requestLocked(taskDelete)
 	}
 	l.mu.Unlock()
-	if !open { // dropped meanwhile; the files are deleted with the directory
+
+	// If the log has been dropped meanwhile, the files are deleted with its directory.
+	if !open {
 		segment.ReleaseAll(d.obsolete)
 	}
 }
@@ -138,20 +175,22 @@ func (d *checkpointWork) writeStartSnapshot() error {
 	}
 	l := d.log
 	err := disk.ReplaceFile(l.dir.FS, path.Join(l.dir.Path, logstate.StartSnapshotFile), d.startSnapshot)
-	if errors.Is(err, fs.ErrNotExist) { // dropped meanwhile
+	if errors.Is(err, fs.ErrNotExist) { // The log has been dropped meanwhile.
 		return nil
 	}
-	if err = l.e.vol.Classify(err); !fault.Transient(err) {
+	err = l.e.vol.Classify(err)
+	if !fault.Transient(err) {
 		return err
 	}
+
 	l.mu.Lock()
 	l.ckpt.startStale = true
 	l.mu.Unlock()
 	return nil
 }
 
-// snapshot encodes the log's state. It returns nil if little has changed. If the producer state is ahead of the written
-// batches, which a crash could lose, it starts a draft and returns nil. The caller holds mu.
+// snapshot returns the state snapshot that a checkpoint should write, or nil if none is due or ready. The caller holds
+// mu.
 func (x *checkpointState) snapshot(budget *snapshotBudget) []byte {
 	l := x.l
 	switch {
@@ -160,9 +199,12 @@ func (x *checkpointState) snapshot(budget *snapshotBudget) []byte {
 	case !budget.take(x.sinceSnapshot):
 		return nil
 	case l.core.Written == l.core.Next:
+		// All batches are in the segments, so the producer state matches them.
 		x.completed = completedSnapshot{l.core.Next, l.segments.list[len(l.segments.list)-1].snapshot(l.state.EncodeProducers())}
 		return x.takeCompleted()
 	case x.draft.at <= l.core.Written:
+		// The producer state includes unwritten batches, which a crash could lose, and no draft is waiting. markWritten
+		// completes this one when those batches are written.
 		x.draft = snapshotDraft{l.core.Next, l.state.EncodeProducers()}
 	}
 	return nil
@@ -171,29 +213,30 @@ func (x *checkpointState) snapshot(budget *snapshotBudget) []byte {
 // snapshotBudget decides which logs get a snapshot from one checkpoint. Logs of equal load become due together, and
 // creating hundreds of files at once stalls the flushes.
 type snapshotBudget struct {
-	all   bool // for a clean shutdown
+	all   bool // every log that has grown gets one, for a clean shutdown
 	taken int
 }
 
 // take reports whether a log gets a snapshot, given the bytes that it has grown since its last one.
 func (b *snapshotBudget) take(grown int64) bool {
 	due := grown >= snapshotBytes && b.taken < snapshotsPerCheckpoint
-	if due || grown >= overdueSnapshotBytes || b.all && grown > 0 {
+	if due || grown >= overdueSnapshotBytes || (b.all && grown > 0) {
 		b.taken++
 		return true
 	}
 	return false
 }
 
-// snapshotDraft is the first half of a snapshot of a log that is never idle: the producer and transaction state when
-// all offsets below at were assigned. The segment state is added when exactly those batches are written.
+// snapshotDraft is the first half of a snapshot of a log that is never idle. It holds the producer and transaction state
+// of the batches below the offset at. The segment state is added when exactly those batches are written.
 type snapshotDraft struct {
 	at        batch.Offset
 	producers []byte
 }
 
-// completedSnapshot is an encoded snapshot of the log below at. It is written only once at is committed, so that the
-// snapshot on disk is always below any truncation point. Otherwise Truncate would have to read every batch header.
+// completedSnapshot is an encoded snapshot of the log below the offset at. It is written only once those records are
+// committed, so that the snapshot on disk is always below any truncation point. Otherwise Truncate would have to read
+// every batch header.
 type completedSnapshot struct {
 	at   batch.Offset
 	data []byte
@@ -203,7 +246,9 @@ type completedSnapshot struct {
 // point. The caller holds the log's lock.
 func (p *logSegment) snapshot(producers []byte) []byte {
 	l := p.log
-	l.ckpt.sinceSnapshot, l.ckpt.draft = 0, snapshotDraft{}
+	l.ckpt.sinceSnapshot = 0
+	l.ckpt.draft = snapshotDraft{}
+
 	var unsealed []*segment.Segment
 	for _, q := range l.segments.list {
 		if !q.seg.Sealed() {
@@ -213,6 +258,7 @@ func (p *logSegment) snapshot(producers []byte) []byte {
 			break
 		}
 	}
+
 	at := logstate.Point{
 		Log: l.id, Truncations: l.ckpt.truncations, Segment: p.seg.Base, Position: p.seg.Size(), Next: p.seg.Next(),
 		LastPos: p.lastPos, LastCRC: p.lastCRC,
@@ -235,7 +281,7 @@ func (x *checkpointState) writeCompleted() {
 	l.mu.Lock()
 	b := x.takeCompleted()
 	l.mu.Unlock()
-	_ = x.writeSnapshot(b) // a disk failure, which the volume has already reported
+	_ = x.writeSnapshot(b) // Any error is a disk failure, which the volume has already reported.
 }
 
 // writeSnapshot writes a state snapshot. It skips the snapshot if a resource is exhausted or the log was dropped.
@@ -245,8 +291,9 @@ func (x *checkpointState) writeSnapshot(b []byte) error {
 		return nil
 	}
 	defer l.locks.unlock(core.SnapshotLock)
-	if err := l.e.vol.Classify(logstate.Write(l.dir.FS, path.Join(l.dir.Path, logstate.SnapshotFile), b)); err != nil &&
-		!fault.Transient(err) {
+
+	err := l.e.vol.Classify(logstate.Write(l.dir.FS, path.Join(l.dir.Path, logstate.SnapshotFile), b))
+	if err != nil && !fault.Transient(err) {
 		return err
 	}
 	return nil

@@ -8,21 +8,25 @@ import (
 	"github.com/streambus/streambus/engine/internal/pace"
 )
 
-// Write-back sends the dirty pages of segments to the disk as they accumulate, a piece at a time. It makes nothing
-// durable. It keeps the syncs of checkpoints and seals short, and likewise a sync by another program, because no file
-// ever has much to write.
+// This file is write-back: it sends the dirty pages that write-behind (write_behind.go) has left in the segments to the
+// disk, one piece at a time. It makes nothing durable. It keeps the syncs of checkpoints and seals short, and likewise a
+// sync by another program, because no file ever has much to write.
+//
+// After each write, noteDirty queues the segment for the write-back goroutine, which works at the pacer's rate. Before a
+// checkpoint or a seal syncs a segment, it calls catchUp for whatever that goroutine has not reached.
 
-// noteDirty decides how much of the segment is worth writing back after a write, which has followed the previous one
-// after the given pause. The caller holds the log's lock.
+// noteDirty decides how much of the segment is worth writing back after a write. pause is the time since the previous
+// write. The caller holds the log's lock.
 func (p *logSegment) noteDirty(pause time.Duration) {
 	size := p.seg.Size()
 	switch {
 	case pause < rareWrites:
-		// More will follow soon. The page cache may hold the bytes around the end in one folio, which that would make
-		// dirty again, so only whole pieces are due.
+		// Another write will follow soon. The page cache may hold the bytes around the segment's end in one folio, which
+		// that write would make dirty again. So only whole pieces are due.
 		p.writeBackTo = max(p.writeBackTo, size&^(writeBackPiece-1))
 	case size-p.writtenBack >= leastPiece:
-		// Hundreds of logs that each wait for a whole piece would leave a sync hundreds of megabytes to write.
+		// The segment is written rarely, so a smaller piece is due. If hundreds of such logs each waited for a whole
+		// piece, a sync would have hundreds of megabytes to write.
 		p.writeBackTo = size &^ (disk.PageSize - 1)
 	}
 	p.writeBackLater()
@@ -43,8 +47,10 @@ func (p *logSegment) hasPiece() bool { return p.writtenBack < p.writeBackTo }
 func (p *logSegment) writeBackOnce() {
 	l, e := p.log, p.log.e
 	defer e.pacer.AddBacklog(pace.WriteBack, -writeBackPiece)
+
+	// catchUp may have written the piece since it was queued. Its caller has charged the pacer, so this must not.
 	l.mu.Lock()
-	due := p.hasPiece() // false if a checkpoint has written it, which has charged the pacer for it
+	due := p.hasPiece()
 	p.writingBack = due
 	end := pieceEnd(p.writtenBack, p.writeBackTo, writeBackPiece)
 	cost := end - p.writtenBack
@@ -52,6 +58,8 @@ func (p *logSegment) writeBackOnce() {
 	if !due {
 		return
 	}
+
+	// During the wait for the pacer, the piece may be written or the segment may leave the log.
 	ok := e.pacer.Wait(pace.WriteBack, cost, e.vol.Failed())
 	l.mu.Lock()
 	p.writingBack = false
@@ -63,17 +71,20 @@ func (p *logSegment) writeBackOnce() {
 	p.writeBackLater()
 	p.seg.Acquire()
 	l.mu.Unlock()
+
+	// For an Fsync log, the write-back is only started. The commit log admits no more than the disk takes, so the pieces
+	// cannot pile up. Waiting would also consume a write error that the checkpoint's sync must see before the commit log
+	// is recycled. Nothing limits an unlogged log in that way, so its pieces are awaited.
 	if l.opts().Durability == Fsync {
-		// The commit log admits no more than the disk takes, so the pieces cannot pile up. Waiting would also consume a
-		// write error that the checkpoint's sync must see before the commit log is recycled.
 		disk.StartWriteBack(p.seg.File(), off, n)
 	} else if err := p.seg.WriteBack(off, n); err != nil {
 		_ = e.vol.Fail(err)
 	}
-	_ = p.seg.Release() // a sync reports any write error
+	_ = p.seg.Release() // A sync reports any write error.
 }
 
-// nextPiece takes the next bytes to write back, up to about most, and none at or above end. The caller holds the log's lock.
+// nextPiece returns the next range to write back, and counts it as written back. The range ends at or below end, and
+// most is its approximate maximum size. The caller holds the log's lock.
 func (p *logSegment) nextPiece(end, most int64) (off, n int64) {
 	off = p.writtenBack &^ (disk.PageSize - 1)
 	if p.writtenBack >= end {
@@ -83,7 +94,8 @@ func (p *logSegment) nextPiece(end, most int64) (off, n int64) {
 	return off, p.writtenBack - off
 }
 
-// pieceEnd returns where a piece of [off, end) ends. It takes a small rest along, which would cost an operation of its own.
+// pieceEnd returns where the first piece of [off, end) ends. The piece includes a small remainder, which would otherwise
+// cost an I/O operation of its own.
 func pieceEnd(off, end, most int64) int64 {
 	if end-off < most+leastPiece {
 		return end
@@ -98,6 +110,7 @@ func (p *logSegment) catchUp(wait func(n int) error) (left int64, err error) {
 	l.mu.Lock()
 	end := p.seg.Size()
 	l.mu.Unlock()
+
 	for {
 		most := l.e.pieceBytes()
 		l.mu.Lock()
@@ -106,6 +119,7 @@ func (p *logSegment) catchUp(wait func(n int) error) (left int64, err error) {
 		if n == 0 || off+n == end {
 			return n, nil
 		}
+
 		if err := wait(int(n)); err != nil {
 			return 0, err
 		}

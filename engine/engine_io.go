@@ -17,25 +17,36 @@ import (
 	"github.com/streambus/streambus/engine/internal/uring"
 )
 
-// openIO chooses the backend and wraps it with the failpoints. ring is never nil.
+// This file decides how the engine uses its disk, in three parts:
+//
+//   - The backend: io_uring or system calls, and direct or buffered writes. Open chooses, and either can fall back later.
+//   - The disk's limits, which the committer's model (internal/diskmodel) is given or estimates.
+//   - The share of the disk that the pacer (internal/pace) gives each background task.
+
+// openIO chooses the backend, wraps it with the failpoints, and stores it in o.FS. Unless it fails, ring is not nil.
 func openIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	ring, how, err = chooseIO(o)
-	if how.failpoints = err == nil && o.Failpoints != nil; how.failpoints {
+	how.failpoints = err == nil && o.Failpoints != nil
+	if how.failpoints {
 		o.FS = o.Failpoints.Over(o.FS)
 	}
 	return ring, how, err
 }
 
+// chooseIO sets o.FS to the backend that Options.IO asks for, unless the caller has supplied a file system.
 func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 	how = new(ioPath)
 	if o.IO == "buffered" {
 		how.noDirect.set(errBuffered)
 	}
+
+	// A fault injector does not replace the backend. The backend is chosen as usual, and goes between its two layers.
 	var base disk.FS = disk.OS{}
 	if layers, ok := o.FS.(enginectl.DiskLayers); ok {
 		base, o.FS = layers.Below(), nil
 		defer func() { o.FS = layers.Above(o.FS) }()
 	}
+
 	switch {
 	case o.FS != nil:
 		how.backEnd = "custom file system"
@@ -44,6 +55,8 @@ func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 		o.FS, how.backEnd = base, "system calls, as configured"
 		return nopCloser{}, how, nil
 	}
+
+	// Both "auto" and "uring" try io_uring, but only "auto" may start without it.
 	u, err := uring.Open(base, ringEntries)
 	switch {
 	case err == nil:
@@ -92,9 +105,11 @@ func (e *Engine) probeDirect() {
 		e.io.noDirect.set(errors.New("the large-batch cache is off"))
 		return
 	}
+
+	// Only a refusal rules direct I/O out. After any other error the engine tries it, and disableDirect can fall back.
 	f, err := disk.OpenDirect(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile))
 	if err == nil {
-		_ = f.Close() // nothing was written
+		_ = f.Close() // Nothing was written.
 	} else if disk.DirectRefused(err) {
 		e.io.noDirect.set(directRefusal(err))
 		return
@@ -135,12 +150,13 @@ func IO() string {
 
 // ioPath describes how an engine does its disk I/O. It can fall back at any time.
 type ioPath struct {
-	backEnd    string      // as chosen at startup, for display
+	backEnd    string      // the backend that was chosen at startup, for display
 	ringFailed firstReason // why system calls have replaced a ring
 	noDirect   firstReason // why placed batches go through the page cache
 	failpoints bool
 }
 
+// writes describes how large batches are written. once says that the options allow placing them.
 func (p *ioPath) writes(once bool) string {
 	why := p.noDirect.get()
 	switch {
@@ -179,22 +195,28 @@ func (e *Engine) SetDiskLimits(l DiskLimits) {
 
 // DiskStatus compares the load of the Fsync logs with the disk's limits.
 type DiskStatus struct {
-	Limits    DiskLimits // configured or estimated; 0 if unknown
-	Estimated bool       // Limits.BytesPerSecond is
+	// Limits holds the configured or estimated limits. An unknown limit is 0.
+	Limits DiskLimits
+	// Estimated says that Limits.BytesPerSecond is an estimate.
+	Estimated bool
 
 	LoadBytesPerSecond int64
-	// the throughput at which that load would not wait for the disk; 0 unless it has waited for several seconds
+	// NeededBytesPerSecond is the throughput at which that load would not wait for the disk. It is 0 unless the load has
+	// waited for several seconds.
 	NeededBytesPerSecond int64
-	Interval             time.Duration // between group commits while logs take turns to be written once; otherwise 0
+	// Interval is the time between group commits while logs take turns to be written once. Otherwise it is 0.
+	Interval time.Duration
 }
 
-// DiskStatus never blocks.
+// DiskStatus returns the current status of the disk. It never blocks.
 func (e *Engine) DiskStatus() DiskStatus {
 	s := e.committer.Disk()
 	return DiskStatus{Limits: DiskLimits{s.Throughput, s.IOPS}, Estimated: s.Estimated,
 		LoadBytesPerSecond: s.Load, NeededBytesPerSecond: s.Needed, Interval: s.Interval}
 }
 
+// logDiskChange logs when the estimate of the throughput appears or is dropped, and when the disk starts or stops limiting
+// the load.
 func (e *Engine) logDiskChange(old, now diskmodel.Status) {
 	switch {
 	case now.Estimated && !old.Estimated:
@@ -213,19 +235,24 @@ func (e *Engine) logDiskChange(old, now diskmodel.Status) {
 
 // shares tells the pacer how much of the disk each background task gets.
 type shares struct {
-	e       *Engine
-	checked atomic.Int64 // when the free space was read, by Volume.Elapsed; 0: never
-	short   atomic.Bool  // what that showed
+	e *Engine
+	// short caches whether free space was short. checked is when that was read, by Volume.Elapsed, or 0 if never.
+	checked atomic.Int64
+	short   atomic.Bool
 }
 
+// of returns a task's current share. While space is short, the tasks that free some are urgent. So are checkpoints and
+// write-back while a caller waits for a checkpoint.
 func (u *shares) of(t pace.Task) pace.Share {
 	switch t {
-	case pace.WriteBack, pace.Checkpoint: // a checkpoint also lets expired segments be deleted
+	case pace.WriteBack, pace.Checkpoint:
+		// A checkpoint frees space, because expired segments are deleted only after one.
 		if u.e.checkpoints.awaited.Load() > 0 || u.spaceIsShort() {
 			return pace.Urgent
 		}
 		return u.e.committer.Share()
-	case pace.Seal, pace.Delete, pace.Upload: // sealing frees preallocated space, and uploads let segments expire
+	case pace.Seal, pace.Delete, pace.Upload:
+		// Sealing frees preallocated space, and uploads let segments expire.
 		if u.spaceIsShort() {
 			return pace.Urgent
 		}
@@ -267,5 +294,6 @@ func (e *Engine) deleteLater(n int64, work func()) bool {
 	})
 }
 
-// paceDeletion waits until n more bytes may be freed. It returns false once the engine stops, when steps help nobody.
+// paceDeletion waits until n more bytes may be freed. It returns false once the engine stops, because there are then no
+// appends that deleting in steps would protect.
 func (e *Engine) paceDeletion(n int64) bool { return e.pacer.Wait(pace.Delete, n, nil) }

@@ -9,6 +9,11 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
+// This file keeps the engine within three limits of its machine: file descriptors, disk space and memory mappings. Logs
+// check the first two before they create or extend a file, so that a shortage rejects one operation (E5) and leaves a
+// reserve for internal logs and for the work that frees resources. Package disk enforces the third, and this file
+// only reports it.
+
 // SetSegmentLimit bounds the open segments, each of which holds a file descriptor, so that the process keeps some for
 // other work. At the limit, opening a log or rolling a segment fails with ErrResourceExhausted, except for logs with
 // LogOptions.Reserve. Calls that run concurrently may each exceed it by one. limit must not block.
@@ -38,6 +43,7 @@ func (e *Engine) checkNewLogLimit(reserved bool) error {
 	return e.checkLimit(e.newLogLimit.Load(), reserved)
 }
 
+// checkLimit returns EMFILE if the open segments have reached limit. reserved exempts the caller.
 func (e *Engine) checkLimit(limit *func() int, reserved bool) error {
 	if reserved || limit == nil || e.OpenSegments() < (*limit)() {
 		return nil
@@ -51,23 +57,25 @@ func (e engineControl) SegmentsScarce() bool {
 	return limit != nil && e.OpenSegments() >= (*limit)()/10*9
 }
 
+// While file descriptors are scarce, a log with at least scarceSegments segments does not roll before its active segment
+// has reached scarceBytes or scarceAge, even if its options ask for less.
 const (
 	scarceSegments = 4
 	scarceBytes    = 128 << 20
 	scarceAge      = time.Hour
 )
 
-// rationed reports whether the log must keep to scarceBytes and scarceAge. The caller holds mu.
-func (x *segmentList) rationed() bool {
+// conservesDescriptors reports whether the log must delay its rolls until scarceBytes or scarceAge. The caller holds mu.
+func (x *segmentList) conservesDescriptors() bool {
 	return len(x.list) >= scarceSegments && x.l.e.Control().SegmentsScarce()
 }
 
 // tooLarge reports whether the active segment may not grow to that size. The caller holds mu.
 func (x *segmentList) tooLarge(bytes int64) bool {
-	return bytes > x.l.opts().SegmentBytes && (bytes > scarceBytes || !x.rationed())
+	return bytes > x.l.opts().SegmentBytes && (bytes > scarceBytes || !x.conservesDescriptors())
 }
 
-// spaceUse returns how far into the reserve the log's records may go.
+// spaceUse returns the class of the log's appends, which decides how much of the disk's reserve they may take.
 func (o *LogOptions) spaceUse() volume.Use {
 	switch {
 	case o.Metadata:
@@ -84,18 +92,26 @@ func (o *LogOptions) reclaimUse() volume.Use { return max(o.spaceUse(), volume.R
 // checkSealSpace fails if the disk may lack the space for a segment's indexes and checksums. The segment then stays
 // unsealed, and the next retention check tries again.
 func (l *Log) checkSealSpace(p *logSegment) error {
-	const indexEntries, bytesPerChecksumByte, files = 8 + 12, 1024, 4
+	// Each index interval takes an entry in the offset index and one in the time index. Each file may waste a page.
+	const (
+		bytesPerInterval     = 8 + 12
+		bytesPerChecksumByte = 1024
+		files                = 4
+	)
+
 	l.mu.Lock()
 	size, o := p.seg.Size(), l.opts()
 	l.mu.Unlock()
-	return l.e.vol.CheckSpace(size/int64(o.IndexIntervalBytes)*indexEntries+size/bytesPerChecksumByte+files*disk.PageSize, o.reclaimUse())
+
+	indexes := size / int64(o.IndexIntervalBytes) * bytesPerInterval
+	return l.e.vol.CheckSpace(indexes+size/bytesPerChecksumByte+files*disk.PageSize, o.reclaimUse())
 }
 
 // CheckSettingsSpace fails if n more bytes in a log with LogOptions.Metadata would take the part of the reserve that is
 // kept for recording deletions. Errors: ErrFull, ErrFailed.
 func (e *Engine) CheckSettingsSpace(n int64) error { return e.vol.CheckSpace(n, volume.Settings) }
 
-// claimCommitFile claims the space of a commit-log file that the log can do without.
+// claimCommitFile claims the disk space for an optional commit-log file. It leaves the reserve untouched.
 func (e *Engine) claimCommitFile(size int64) (release func(), ok bool) {
 	return e.vol.TryClaim(size, volume.Records)
 }

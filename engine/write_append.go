@@ -12,22 +12,36 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Append checks the producer's sequence and transaction, stamps offsets into the batch in place, and queues it for the
-// next group commit. The batch is durable and readable when Observer.Flushed passes Last. The caller must have
-// validated the batch with Batch.CheckFresh, because Append does not check the CRC.
+// This file is the first stage of the write path, which runs on the caller's goroutine. Append reserves space in a
+// committer's queue, checks the batch, assigns its offsets and queues it. A batch then passes through these stages:
+//
+//  1. The committer (internal/commit) takes the queued batches of all logs as one group, and calls publisher.Write
+//     (write_publish.go). That writes large portions straight to their segments (write_place.go).
+//  2. The committer writes the other batches to the commit log, syncs everything, and calls publisher.Flushed. That
+//     makes the batches readable and calls Observer.Flushed, so the producers can be acknowledged.
+//  3. The segment writer writes the batches of the commit log from memory to their segments (write_behind.go).
+//  4. Write-back sends the segments' dirty pages to the disk (checkpoint_writeback.go).
+//  5. A checkpoint syncs the segments, after which the commit log can reuse its files (checkpoint.go).
+//
+// The segment's space is allocated before the batch is accepted (write_roll.go).
+
+// Append checks the producer's sequence and transaction, assigns offsets to the batch, and queues it for the next group
+// commit. The batch is durable and readable when Observer.Flushed passes Last. The caller must have validated the batch
+// with Batch.CheckFresh, because Append does not check the CRC.
 //
 // Append does no I/O, but it waits for goroutines that do if the queue is full or a segment must grow. The caller must
 // therefore not hold a lock that its Observer takes. Replica.Fence ends the wait even if the disk hangs.
 //
-// A small batch is copied to the tail cache, if that has space, and stamped there. Any other batch is stamped in place,
-// and may be borrowed. On success the engine calls own.Release once, when it no longer needs b: before Append returns,
-// or when b is in its segment. On error it keeps nothing and does not call Release. own may be nil.
+// A small batch is copied to the tail cache, if that has space, and its offsets and epoch are stamped into the copy. Any
+// other batch is stamped in place, and may be borrowed. On success the engine calls own.Release once, when it no longer
+// needs b: before Append returns, or when b is in its segment. On error it keeps nothing and does not call Release. own
+// may be nil.
 //
 // Transaction markers are checked only for their producer and coordinator epochs. They come from the transaction
 // coordinator; the caller must reject control batches from clients.
 //
-// Errors: ErrTooLarge, ErrFull, ErrOutOfOrderSequence, ErrFencedProducer, ErrFencedCoordinator, ErrInvalidTxnState,
-// ErrTooManyTransactions, ErrTooManyProducers, ErrFailed, ErrClosed.
+// Errors: ErrTooLarge, ErrFull, ErrResourceExhausted, ErrOutOfOrderSequence, ErrFencedLeader, ErrFencedProducer,
+// ErrFencedCoordinator, ErrInvalidTxnState, ErrTooManyTransactions, ErrTooManyProducers, ErrFailed, ErrClosed.
 func (l *Log) Append(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, error) {
 	return appendOp{l: l, epoch: epoch}.produce(b, own)
 }
@@ -45,20 +59,25 @@ func (r replicaControl) AppendInSequence(b batch.Batch, epoch batch.Epoch, own O
 
 // appendOp is one attempt to append through one committer.
 type appendOp struct {
-	l          *Log
-	via        *commit.Committer
-	epoch      batch.Epoch
-	verbatim   bool // the batch keeps its offsets and epoch (Replica.Receive)
-	inSequence bool // see AppendInSequence
+	l     *Log
+	via   *commit.Committer
+	epoch batch.Epoch
+
+	// verbatim is set for a follower's batch (Replica.Receive), which keeps the offsets and the epoch that the leader
+	// has given it.
+	verbatim bool
+	// inSequence requires a producer whose next sequence the log does not know to begin with 0 (AppendInSequence).
+	inSequence bool
 }
 
 // produce appends a new batch through the log's current committer.
 func (a appendOp) produce(b batch.Batch, own Owner) (Appended, error) {
 	l := a.l
-	if limit := l.opts().MaxBatchBytes; len(b) > limit || b.Control() && len(b) > segment.MaxControl {
+	if limit := l.opts().MaxBatchBytes; len(b) > limit || (b.Control() && len(b) > segment.MaxControl) {
 		return Appended{}, fmt.Errorf("%w: %d bytes; the limit of %s is %d, or %d for a control batch", ErrTooLarge,
 			len(b), l.name, limit, segment.MaxControl)
 	}
+
 	for {
 		a.via = l.via()
 		at, err := a.run(b, own)
@@ -71,27 +90,37 @@ func (a appendOp) produce(b batch.Batch, own Owner) (Appended, error) {
 // errRerouted means that SetOptions has changed the log's committer. Nothing was appended.
 var errRerouted = errors.New("the log's committer has changed")
 
-// run appends b. Errors: those of Append, and errRerouted.
+// run appends b through the committer a.via. Errors: those of Append, and errRerouted.
 func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
 	l := a.l
+
+	// Admit blocks while the committer's queue is full, so it must precede the log's lock.
 	if err := a.via.Admit(len(b), a.fenced); err != nil {
 		return Appended{}, l.e.commitError(err)
 	}
+
+	// The committer gets a cache's copy of the batch if there is one. Otherwise it borrows the caller's memory.
 	var sums seal.Blocks
-	held, by, copied := a.holdAndLock(b, &sums)
+	held, by, copied := a.cacheAndLock(b, &sums)
 	if !copied {
 		held, by = b, own
 	}
+
 	at, queued, err := a.queueAndUnlock(held, by, &sums)
 	if !queued {
+		// The batch was rejected or is a duplicate, so it needs neither its queue space nor its copy.
 		a.via.Release(len(b))
 		if copied {
 			by.Release()
 		}
 	} else if _, ok := by.(staged); ok && !a.verbatim {
+		// accept has stamped only the staged copy, but Append promises to stamp a large batch in place.
 		b.Stamp(at.Base, a.epoch)
 	}
-	if borrowed := queued && !copied; err != nil {
+
+	// After an error the caller keeps its memory. A borrowed batch is released when it is in its segment.
+	borrowed := queued && !copied
+	if err != nil {
 		l.e.count.countRefusal(err)
 	} else if !borrowed && own != nil {
 		own.Release()
@@ -102,24 +131,31 @@ func (a appendOp) run(b batch.Batch, own Owner) (at Appended, err error) {
 // fenced returns an error if another leader has taken over. It needs no lock.
 func (a appendOp) fenced() error { return a.l.replica.checkFence(a.epoch) }
 
-// holdAndLock copies a batch to a cache, if it is likely to be placed or is small, and locks the log.
-func (a appendOp) holdAndLock(b batch.Batch, sums *seal.Blocks) (held batch.Batch, by Owner, ok bool) {
+// cacheAndLock copies a batch to a cache if it is small or likely to be placed, and then locks the log. The copy is
+// held, and by is its owner. ok is false if there is no copy; the log is locked in either case.
+func (a appendOp) cacheAndLock(b batch.Batch, sums *seal.Blocks) (held batch.Batch, by Owner, ok bool) {
 	l := a.l
-	placed := len(b) >= max(l.e.leastPlacedBatch(), leastStagedEarly) && l.placedLast.Load()
-	if placed && a.stagesEarly() {
+
+	// Only the committer decides what is placed. The log's previous portion predicts that decision.
+	likelyPlaced := len(b) >= max(l.e.leastPlacedBatch(), leastStagedEarly) && l.placedLast.Load()
+	if likelyPlaced && a.stagesEarly() {
 		return l.stageAndLock(b, sums)
 	}
-	if !placed && len(b) <= hotBytes {
+
+	if !likelyPlaced && len(b) <= hotBytes {
 		held, by, ok = l.e.cache.Hold(b)
 	}
 	l.mu.Lock()
 	return held, by, ok
 }
 
-// queueAndUnlock assigns offsets to b and queues it, unless it is a duplicate. The caller holds mu.
+// queueAndUnlock assigns offsets to b and queues it, unless it is a duplicate. The caller holds mu, and queueAndUnlock
+// releases it.
 func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (at Appended, queued bool, err error) {
 	l := a.l
 	defer l.mu.Unlock()
+
+	// awaitSpace releases mu, and other batches may be accepted meanwhile. So all checks are repeated after it.
 	for {
 		if l.core.Blocked() != 0 {
 			if err := l.locks.awaitOpen(a.epoch); err != nil {
@@ -129,6 +165,7 @@ func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (a
 		if a.via != l.via() {
 			return at, false, errRerouted
 		}
+
 		base, duplicate, err := a.check(b)
 		if err != nil {
 			return at, false, fmt.Errorf("%s: %w", l.name, err)
@@ -136,11 +173,15 @@ func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (a
 		if duplicate {
 			return Appended{Base: base, Last: base + batch.Offset(b.LastOffsetDelta()), Duplicate: true}, false, nil
 		}
-		if b.Control() || b.Transactional() { // once a failed Enqueue has left the state ahead of the log, apply nothing more
+
+		// accept updates the transaction state before it calls Enqueue, which fails once the disk has failed. Such a
+		// failure leaves the state ahead of the log, so no further transactional batch may change it.
+		if b.Control() || b.Transactional() {
 			if err := l.e.Err(); err != nil {
 				return at, false, err
 			}
 		}
+
 		n := needOf(b)
 		if l.segments.hasSpace(n) {
 			break
@@ -149,19 +190,21 @@ func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (a
 			return at, false, err
 		}
 	}
+
 	at, err = a.accept(b, own, sums)
 	return at, err == nil, err
 }
 
-// awaitOpen waits until the leader of an epoch may queue entries for the log. The caller holds mu. Errors: ErrClosed,
-// ErrFailed, ErrFencedLeader.
+// awaitOpen waits while an operation such as a roll or a truncation blocks appends. It gives up if the leader of the
+// given epoch is fenced. The caller holds mu. Errors: ErrClosed, ErrFailed, ErrFencedLeader.
 func (x *opLocks) awaitOpen(epoch batch.Epoch) error {
 	l := x.l
 	for blocked := l.core.Blocked(); blocked != 0; blocked = l.core.Blocked() {
 		if blocked&core.Closed != 0 {
 			return fmt.Errorf("%w: %s", ErrClosed, l.name)
 		}
-		if err := l.e.Err(); err != nil { // the blocking operation may have failed before its checkpoint
+		// If the disk fails before a truncation's checkpoint, appends stay blocked for good.
+		if err := l.e.Err(); err != nil {
 			return err
 		}
 		if err := l.replica.checkFence(epoch); err != nil {
@@ -172,17 +215,22 @@ func (x *opLocks) awaitOpen(epoch batch.Epoch) error {
 	return nil
 }
 
-// check reports whether a batch may be appended, or is a duplicate. The caller holds mu.
+// check returns an error if a batch must be rejected. For a duplicate, it returns the base offset of the original. The
+// caller holds mu.
 func (a appendOp) check(b batch.Batch) (base batch.Offset, duplicate bool, err error) {
 	l := a.l
 	if err := l.replica.checkFence(a.epoch); err != nil {
 		return 0, false, err
 	}
+
+	// The leader has already checked the producer of a batch that a follower receives.
 	if a.verbatim {
 		return 0, false, a.checkReceived(b)
 	}
+
 	record, _ := replicaOf(l).Erased()
-	if base, duplicate, err = l.state.Check(b, record.Producers); err != nil || duplicate {
+	base, duplicate, err = l.state.Check(b, record.Producers)
+	if err != nil || duplicate {
 		return base, duplicate, err
 	}
 	if a.inSequence && !l.state.Producers.InSequence(b) {
@@ -191,13 +239,16 @@ func (a appendOp) check(b batch.Batch) (base batch.Offset, duplicate bool, err e
 	return 0, false, l.admitProducer(b)
 }
 
-// accept stamps and queues a batch that has space. Both happen under the lock (E2).
+// accept stamps and queues a batch for which the active segment has space. The caller holds mu across both steps, so
+// the order of the offsets is the order of the commit log (E2).
 func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended, error) {
 	l := a.l
 	p := l.segments.list[len(l.segments.list)-1]
 	if !a.verbatim {
 		b.Stamp(l.core.Next, a.epoch)
 	}
+
+	// Everything that reads b must precede Enqueue, because a queued batch may be released at any moment.
 	at := Appended{Base: b.BaseOffset(), Last: b.LastOffset()}
 	size := int64(len(b))
 	l.replica.follows.Store(a.epoch == followerEpoch)
@@ -205,12 +256,15 @@ func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended,
 		p.seg.Aborted().Add(entry)
 	}
 	p.draft(b, sums)
-	// Once queued, the batch may be released at any moment. If Enqueue fails, the log is permanently failed or closed.
+
+	// Enqueue fails only if the engine has failed or closed for good, so the changes above need not be undone.
 	err := a.via.Enqueue(commit.Entry{Kind: commit.Append, Log: l.id, Segment: p.seg.Base, Position: l.segments.tail,
 		Batch: b, Ref: p, Owner: own, Received: a.verbatim})
 	if err != nil {
 		return Appended{}, l.e.commitError(err)
 	}
+
+	// The batch now has its offsets and its position in the segment, although its bytes are written there later.
 	l.core.Assign(at.Last + 1)
 	if l.segments.tail == 0 {
 		p.first = l.e.vol.Elapsed()

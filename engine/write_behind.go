@@ -15,18 +15,28 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
+// This file is write-behind: the engine writes acknowledged batches from memory to their segments. It follows
+// publisher.Flushed (write_publish.go). The writes go to the page cache and make nothing durable. Sending the dirty pages
+// to the disk is the next stage, write-back (checkpoint_writeback.go).
+//
+// Each log queues its pending batches in Log.unwritten, and Log.writePending writes them. The segment writer, one
+// goroutine for all logs, calls it when writeBehind says that a log is due. Any other goroutine that needs the batches
+// in the file calls it too. The log's write-behind lock lets one of them write at a time.
+
 // writeBehind tracks the logs with pending batches, and decides when the segment writer writes each. Waiting makes the
-// writes larger. It is safe, since the commit log has the batches, and only memory limits it.
+// writes larger, and it is safe, because the commit log has the batches.
+//
 // Lock order: writeBehind.mu is a leaf.
 type writeBehind struct {
-	soft, hard int64 // bytes above which logs are written, and above which commits wait
+	// Above soft bytes, the segment writer writes logs without waiting. Above hard bytes, group commits wait for it.
+	soft, hard int64
 	began      time.Time
 
 	mu      lock.Mutex
 	space   sync.Cond // signaled when bytes falls to hard, and on stop
-	bytes   int64     // of all logs
-	queued  logQueue  // logs with pending batches
-	urgent  []*Log    // logs that have enough for one write, or borrowed batches
+	bytes   int64     // the pending bytes of all logs
+	queued  logQueue  // the logs with pending batches
+	urgent  []*Log    // the logs that have enough for one write, or borrowed batches
 	timed   bool      // the segment writer's timer is running
 	stopped bool      // the segment writer has exited
 
@@ -39,20 +49,24 @@ type writeBehind struct {
 type pending struct {
 	b       batch.Batch
 	segment *logSegment
-	own     Owner      // of b; may be nil
-	at      commit.LSN // of its frame
+	own     Owner      // the owner of b's memory; may be nil
+	at      commit.LSN // the LSN of the batch's frame
 }
 
 // backlog is a log's entry in writeBehind, whose lock guards it.
 type backlog struct {
-	bytes          int64         // negative while a portion is written but not yet added
-	queued, urgent bool          // whether the log is in each queue
-	since          time.Duration // when it was queued
-	prev, next     *Log          // in that queue
+	// bytes is the size of the log's pending batches. It is briefly negative if a goroutine writes a portion before
+	// the committer has passed it to writeBehind.add.
+	bytes int64
+	// queued and urgent say whether the log is in writeBehind.queued and in writeBehind.urgent.
+	queued, urgent bool
+	// since is when the log entered writeBehind.queued, and prev and next are its neighbors there.
+	since      time.Duration
+	prev, next *Log
 }
 
-// newWriteBehind sets the soft limit to a quarter of the cache. A cache chunk is freed only when every log that uses it
-// is written, and by then as much again has arrived.
+// newWriteBehind sets the soft limit to a quarter of the cache. Pending batches pin more than their own size, because a
+// cache chunk is freed only when every log that uses it is written, and by then as much again has arrived.
 func newWriteBehind(cacheBytes int64) *writeBehind {
 	q := &writeBehind{soft: max(cacheBytes/4, minWriteBehindBytes), began: time.Now(), wake: make(chan struct{}, 1)}
 	q.hard = 2 * q.soft
@@ -67,10 +81,12 @@ func (q *writeBehind) add(portions []portion) (due bool) {
 	now := q.now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	enough := int64(writeBytes)
-	if q.crowded() {
+	if q.hasManyLogs() {
 		enough = writeBackPiece
 	}
+
 	for i := range portions {
 		g := &portions[i]
 		if g.placed {
@@ -87,11 +103,12 @@ func (q *writeBehind) add(portions []portion) (due bool) {
 			q.urgent = append(q.urgent, g.log)
 		}
 	}
-	return len(q.urgent) > 0 || q.bytes > q.soft || !q.timed && q.queued.len > 0
+	return len(q.urgent) > 0 || q.bytes > q.soft || (!q.timed && q.queued.len > 0)
 }
 
-// crowded reports whether so many logs are pending that each should wait for a whole piece. The caller holds mu.
-func (q *writeBehind) crowded() bool { return q.queued.len >= manyLogs }
+// hasManyLogs reports whether so many logs have pending batches that each should wait for a whole write-back piece (see
+// manyLogs). The caller holds mu.
+func (q *writeBehind) hasManyLogs() bool { return q.queued.len >= manyLogs }
 
 // signal wakes the segment writer.
 func (q *writeBehind) signal() {
@@ -113,18 +130,22 @@ func (q *writeBehind) throttle() {
 // run is the segment writer. It writes pending batches until the engine stops or the disk fails.
 func (q *writeBehind) run(vol *volume.Volume) {
 	defer q.stop()
-	var tick <-chan time.Time // nil while no log waits, so that an idle engine does not wake up
+
+	// tick is nil while no log waits, so that an idle engine does not wake up.
+	var tick <-chan time.Time
 	for {
 		now := q.now()
 		l, sleep := q.next(now)
 		if l != nil {
-			err := l.writePending() // after an error, the log stays queued
+			// After an error the log stays queued, so its write is retried if the error is transient.
+			err := l.writePending()
 			q.busy.Add(int64(q.now() - now))
-			if fault.Transient(err) && vol.Backoff() || err == nil {
+			if err == nil || (fault.Transient(err) && vol.Backoff()) {
 				continue
 			}
 			return
 		}
+
 		if tick == nil && sleep > 0 {
 			tick = time.After(sleep)
 		}
@@ -140,16 +161,20 @@ func (q *writeBehind) run(vol *volume.Volume) {
 	}
 }
 
-// next returns a log to write. If none is due, it returns how long the segment writer may sleep, or 0 if it needs no
-// timer: add then reports the next log.
+// next returns a log to write. If none is due, it returns how long the segment writer may sleep. That is 0 if no log has
+// pending batches. The segment writer then needs no timer, because the next call of add has it woken.
 func (q *writeBehind) next(now time.Duration) (l *Log, sleep time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.urgent) > 0 {
 		l = q.urgent[0]
-		l.backlog.urgent, q.urgent = false, slices.Delete(q.urgent, 0, 1)
+		l.backlog.urgent = false
+		q.urgent = slices.Delete(q.urgent, 0, 1)
 		return l, 0
 	}
+
+	// The log that has waited longest is due after maxWriteDelay, or at once above the soft limit.
 	l = q.queued.first
 	q.timed = l != nil
 	if l == nil {
@@ -161,7 +186,7 @@ func (q *writeBehind) next(now time.Duration) (l *Log, sleep time.Duration) {
 	return l, 0
 }
 
-// release subtracts n bytes from a log's backlog. With any left, the log goes to the end of the queue.
+// release subtracts n bytes from a log's backlog. If any remain, the log goes to the end of the queue.
 func (q *writeBehind) release(l *Log, n int64) {
 	q.mu.Lock()
 	l.backlog.bytes -= n
@@ -179,14 +204,15 @@ func (q *writeBehind) release(l *Log, n int64) {
 	}
 }
 
-// holdsBurst reports whether writing all that has been pending since a given time would be a burst.
+// holdsBurst reports whether many logs have pending batches, and one of them was queued before the given time. Writing
+// them all at once would be a burst of small writes.
 func (q *writeBehind) holdsBurst(since time.Duration) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.crowded() && q.queued.first.backlog.since < since
+	return q.hasManyLogs() && q.queued.first.backlog.since < since
 }
 
-// stop releases all current and future waiters.
+// stop ends all current and future waits in throttle.
 func (q *writeBehind) stop() {
 	q.mu.Lock()
 	q.stopped = true
@@ -201,13 +227,17 @@ func (l *Log) writePending() error { return l.writePendingBelow(math.MaxUint64) 
 
 // writePendingBelow is writePending for the batches whose frames lie below an LSN.
 func (l *Log) writePendingBelow(end commit.LSN) error {
+	// Waiting for the lock also waits for the batches that another goroutine has taken from the queue and is writing.
 	l.mu.Lock()
 	w := l.locks.lockWriteBehind()
 	n := len(l.unwritten)
 	for n > 0 && l.unwritten[n-1].at >= end {
 		n--
 	}
-	batches, err := l.unwritten[:n], error(nil)
+	batches := l.unwritten[:n]
+
+	// A failed disk is an error only if there is something to write.
+	var err error
 	if len(batches) > 0 {
 		err = l.e.Err()
 	}
@@ -217,10 +247,13 @@ func (l *Log) writePendingBelow(end commit.LSN) error {
 		l.mu.Unlock()
 		return err
 	}
+
+	// The queue moves to its second buffer, so that the committer can add batches while these are written without mu.
 	later := l.unwritten[n:]
 	l.unwritten = append(l.spare[:0], later...)
 	clear(later)
 	l.mu.Unlock()
+
 	defer w.unlock()
 	return w.write(batches)
 }
@@ -239,7 +272,8 @@ func (x *opLocks) lockWriteBehind() writeBehindLock {
 
 func (w writeBehindLock) unlock() { w.l.locks.unlock(core.WriteBehindLock) }
 
-// write writes pending batches, and requeues the rest after an error.
+// write writes batches that the caller has taken from the queue, in one run for each segment. After an error, it returns
+// the unwritten ones to the front of the queue.
 func (w writeBehindLock) write(batches []pending) error {
 	l := w.l
 	for n := 0; n < len(batches); {
@@ -255,36 +289,44 @@ func (w writeBehindLock) write(batches []pending) error {
 		}
 		n = end
 	}
+
 	clear(batches)
 	l.spare = batches[:0]
 	return nil
 }
 
+// runs pools the vectors of writeRun.
 var runs = sync.Pool{New: func() any { return new([][]byte) }}
 
 // writeRun writes consecutive batches of one segment in one call, and makes them readable there.
 func (w writeBehindLock) writeRun(p *logSegment, run []pending) error {
 	l := w.l
+
+	// Only the holder of the write-behind lock changes the segment's size, so reading it needs no mutex.
 	pool := runs.Get().(*[][]byte)
 	bufs, size := (*pool)[:0], int64(0)
 	for i := range run {
 		bufs = append(bufs, run[i].b)
 		size += int64(len(run[i].b))
 	}
-	err := p.seg.Write(bufs, p.seg.Size()) // only the holder of this lock changes the size
+	err := p.seg.Write(bufs, p.seg.Size())
 	clear(bufs)
 	*pool = bufs[:0]
 	runs.Put(pool)
 	if err != nil {
 		return err
 	}
+
+	// The segment now has dirty pages. Write-back sends them to the disk, and the next checkpoint syncs the file.
 	l.mu.Lock()
 	previous := p.touched
-	w.wrote(p, run, p.seg.Append)
+	w.markWritten(p, run, p.seg.Append)
 	l.behind -= size
 	p.dirty = true
 	p.noteDirty(p.touched - previous)
 	l.mu.Unlock()
+
+	// Readers find the batches in the segment from now on, so their memory can be released.
 	for i := range run {
 		if run[i].own != nil {
 			run[i].own.Release()
@@ -294,21 +336,26 @@ func (w writeBehindLock) writeRun(p *logSegment, run []pending) error {
 	return nil
 }
 
-// wrote calls add to make batches readable in their segment, and completes a snapshot draft that ends at one of them.
-// The caller holds the log's lock.
-func (w writeBehindLock) wrote(p *logSegment, run []pending, add func(h batch.Batch, size int64)) {
+// markWritten records that a run of batches is in segment p, and calls add to make each readable there. The caller holds
+// the log's lock.
+func (w writeBehindLock) markWritten(p *logSegment, run []pending, add func(h batch.Batch, size int64)) {
 	l := w.l
 	for i := range run {
 		b := run[i].b
 		add(b, int64(len(b)))
 		l.ckpt.sinceSnapshot += int64(len(b))
+
+		// The log's offsets advance at the end of the run. They also advance where a snapshot draft ends, because the
+		// snapshot must describe the segments at exactly that batch.
 		next := b.NextOffset()
 		drafted := next == l.ckpt.draft.at
 		if i < len(run)-1 && !drafted {
 			continue
 		}
+
+		// Placed and unlogged batches begin to count as flushed here. Those of the commit log already do.
 		p.noteLast(b)
-		l.core.Flush(max(l.core.Flushed, next)) // a log that is not Fsync counts as flushed here
+		l.core.Flush(max(l.core.Flushed, next))
 		l.core.Write(next)
 		if drafted {
 			l.ckpt.completed = completedSnapshot{next, p.snapshot(l.ckpt.draft.producers)}
@@ -317,8 +364,10 @@ func (w writeBehindLock) wrote(p *logSegment, run []pending, add func(h batch.Ba
 	}
 	p.touched = l.e.vol.Elapsed()
 	l.ckpt.lsn = max(l.ckpt.lsn, run[len(run)-1].at)
+
+	// If p is a rolled segment and this run has completed it, it can be sealed.
 	for i, q := range l.segments.list[:len(l.segments.list)-1] {
-		if q == p && l.core.Written == l.segments.list[i+1].seg.Base { // the rolled segment is fully written
+		if q == p && l.core.Written == l.segments.list[i+1].seg.Base {
 			l.tasks.requestLocked(taskMaintain)
 		}
 	}
@@ -330,12 +379,15 @@ func (w writeBehindLock) discard() {
 	for i := range l.unwritten {
 		b := l.unwritten[i].b
 		bytes += int64(len(b))
-		l.core.Flush(max(l.core.Flushed, b.NextOffset())) // still reported to the observer
+		// The batch counts as flushed, because the committer still reports it to the observer.
+		l.core.Flush(max(l.core.Flushed, b.NextOffset()))
 		if own := l.unwritten[i].own; own != nil {
 			own.Release()
 		}
 	}
-	l.unwritten, l.spare, l.behind = nil, nil, 0
+
+	l.unwritten, l.spare = nil, nil
+	l.behind = 0
 	l.e.writeBehind.release(l, bytes)
 }
 
@@ -347,7 +399,9 @@ type logQueue struct {
 
 func (q *logQueue) push(l *Log, now time.Duration) {
 	b := &l.backlog
-	b.queued, b.since, b.prev = true, now, q.last
+	b.queued = true
+	b.since = now
+	b.prev = q.last
 	if q.last == nil {
 		q.first = l
 	} else {
@@ -369,6 +423,7 @@ func (q *logQueue) remove(l *Log) {
 	} else {
 		b.next.backlog.prev = b.prev
 	}
-	b.queued, b.prev, b.next = false, nil, nil
+	b.queued = false
+	b.prev, b.next = nil, nil
 	q.len--
 }

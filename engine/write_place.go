@@ -15,24 +15,28 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// A large portion of a group is placed: the committer writes it straight to its segment, and the frame refers to it, so
-// its bytes reach the disk only once. That costs a sync of the segment, which is why small portions go into the frame.
+// This file places large portions, as part of publisher.Write and publisher.Flushed (write_publish.go). To place a
+// portion, the committer writes it straight to its segment, and the frame only refers to it. Its bytes thus reach the
+// disk once, and skip write-behind. That costs a sync of the segment, which is why small portions go into the frame.
 //
-// Under heavy load the second write competes with the commit log for the disk. The model of the disk (package diskmodel)
-// then has smaller portions placed too.
+// A portion in the frame is written twice, and under heavy load the second write competes with the commit log for the
+// disk. The model of the disk (package diskmodel) then lowers the size from which portions are placed.
 //
 // Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
 // system), the portion goes into the frame instead.
+//
+// The first half of the file chooses, writes and publishes the portions. The second half lays them out for direct I/O.
 
-// writePortions places the portions that are worth it, and makes all of them sendable. It leaves the direct writes in
-// flight, and returns the syncs that must follow the writes.
+// writePortions places the portions that are worth it, and offers all portions to followers. It leaves the direct writes
+// in flight, and returns the syncs that must follow the writes.
 func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
 	t.syncs = t.syncs[:0]
-	placed := 0
 	t.choose(group)
-	if err := t.link(group); err != nil {
+	if err := t.syncSegmentDirs(group); err != nil {
 		return commit.Placement{}, err
 	}
+
+	placed := 0
 	for i := range t.portions {
 		s := &t.portions[i]
 		if s.chosen {
@@ -50,7 +54,11 @@ func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (commit.Pl
 
 // choose marks the portions that are to be placed.
 func (t *publisher) choose(group []commit.Entry) {
-	model, left, now := t.e.committer.Model(), t.mostPlaced(), time.Now()
+	model := t.e.committer.Model()
+	left := t.placeLimit()
+	now := time.Now()
+
+	// On an overloaded disk, the model selects logs to be written only once. They have a threshold of their own.
 	others, once := model.Thresholds(t.bytes, now)
 	lowest := others.Begin
 	for i := range t.portions {
@@ -58,15 +66,16 @@ func (t *publisher) choose(group []commit.Entry) {
 		if model.Once(group[s.entries[0]].Log) {
 			least, lowest = once, once.Begin
 		}
-		if s.chosen = left > 0 && t.worthPlacing(s, group, least, now); s.chosen {
+		s.chosen = left > 0 && t.worthPlacing(s, group, least, now)
+		if s.chosen {
 			left--
 		}
 	}
 	t.e.count.placedFrom.Store(lowest)
 }
 
-// mostPlaced returns how many portions of the current group may be placed.
-func (t *publisher) mostPlaced() int {
+// placeLimit returns how many portions of the current group may be placed. Each needs a file descriptor.
+func (t *publisher) placeLimit() int {
 	limit := t.e.newLogLimit.Load()
 	if limit == nil || len(t.portions) <= minPlacedPortions {
 		return maxPlacedPortions
@@ -80,20 +89,25 @@ func (t *publisher) worthPlacing(s *portion, group []commit.Entry, least diskmod
 	if configured < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < int64(t.e.leastPlacedBatch()) {
 		return false
 	}
-	if s.bytes/int64(n) >= configured { // Large batches are placed under any load.
+
+	// The model may raise the threshold during a burst, but batches of the configured size are placed under any load.
+	if s.bytes/int64(n) >= configured {
 		least.Begin = min(least.Begin, configured)
 	}
+
+	// A portion that directly follows a placed one may be smaller, because switching between the two ways costs I/O.
 	first := &group[s.entries[0]]
 	continues := first.Position > 0 && first.Ref.(*logSegment).placedEnd == first.Position
 	return s.log.streak.Places(least, s.bytes, continues, now) && first.Ref == group[s.entries[n-1]].Ref
 }
 
-// leastPlacedBatch is the smallest mean size of placed batches.
+// leastPlacedBatch returns the smallest mean batch size at which a portion can be placed.
 func (e *Engine) leastPlacedBatch() int { return int(diskmodel.LeastBatch(e.o.WriteOnceBytes)) }
 
-// link makes the names of the segments durable in which portions are about to be placed. Logs of equal load roll
-// together, so it syncs their directories concurrently. A segment stays unlinked if a resource is exhausted.
-func (t *publisher) link(group []commit.Entry) error {
+// syncSegmentDirs syncs the directories of the new segments in which portions are about to be placed. The frame has no
+// copy of a placed batch, so the segment's name must survive a power loss too. If a resource is exhausted,
+// logSegment.linked stays false, and the portion goes into the frame.
+func (t *publisher) syncSegmentDirs(group []commit.Entry) error {
 	var unlinked []*logSegment
 	for i := range t.portions {
 		s := &t.portions[i]
@@ -104,7 +118,8 @@ func (t *publisher) link(group []commit.Entry) error {
 	if len(unlinked) == 0 {
 		return nil
 	}
-	// Each sync takes a file descriptor.
+
+	// Logs of equal load roll together, so the syncs run concurrently. Each takes a file descriptor, which limits them.
 	for i, err := range parallel.Each(unlinked, minPlacedPortions, func(p *logSegment) error { return p.log.dir.Sync() }) {
 		unlinked[i].linked.Store(err == nil)
 		if disk.SyncFailed(err) {
@@ -114,10 +129,13 @@ func (t *publisher) link(group []commit.Entry) error {
 	return nil
 }
 
-// place starts to write a portion to its segment. A log's first such portion goes into the frame and
-// announces the later ones, so recovery knows in which logs to expect bytes that no frame refers to.
+// place starts to write a portion to its segment. If it returns nil and s.placed is false, the portion goes into the
+// frame.
 func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error {
 	l, first := s.log, &group[s.entries[0]]
+
+	// A crash can leave placed bytes in a segment that no frame refers to, and recovery must know in which logs to
+	// expect them. So a log's first large portion goes into the frame, and announces the later ones.
 	if !l.ckpt.placing.Load() {
 		first.Announce = true
 		return nil
@@ -126,29 +144,38 @@ func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error 
 	if ok, err := p.readyToPlace(); !ok {
 		return err
 	}
+
+	// The write gets a file descriptor of its own. The kernel reports a write error once to each descriptor, and on a
+	// shared one a checkpoint's sync could consume it.
 	s.direct = t.e.direct.Load() && t.assemble(s, group)
 	var err error
 	if s.direct {
 		s.write.File, err = disk.OpenDirect(t.e.o.FS, p.seg.Path)
 	} else {
-		s.write.File, err = t.e.o.FS.Open(p.seg.Path) // a handle of its own: a checkpoint's sync must not consume its error
+		s.write.File, err = t.e.o.FS.Open(p.seg.Path)
 	}
 	if err != nil {
 		return nil
 	}
 	s.setPlaced(group, true)
+
+	// A direct write pads the file to a whole page. It is only queued here, and Confirm checks its result.
 	if s.direct {
 		l.mu.Lock()
 		p.seg.Pad(s.write.Off + s.write.Len())
 		l.mu.Unlock()
-		s.write.Durable, s.write.Extends = t.e.committer.SyncEachWrite(), true
+		s.write.Durable = t.e.committer.SyncEachWrite()
+		s.write.Extends = true
 		if !s.write.Durable {
 			t.syncLater(&s.write)
 		}
 		q.Write(&s.write)
 		return nil
 	}
-	s.write.Off, s.write.Bufs = first.Position, s.write.Bufs[:0]
+
+	// A buffered write is done at once. Starting its write-back lets the disk work while the rest of the group is written.
+	s.write.Off = first.Position
+	s.write.Bufs = s.write.Bufs[:0]
 	for _, i := range s.entries {
 		s.write.Bufs = append(s.write.Bufs, group[i].Batch)
 	}
@@ -161,8 +188,8 @@ func (t *publisher) place(s *portion, group []commit.Entry, q disk.Queue) error 
 	return nil
 }
 
-// readyToPlace writes the log's write-behind queue, so that the segment ends where the portion begins. It returns false
-// and no error if a resource is exhausted.
+// readyToPlace writes the log's pending batches, so that the segment ends where the portion begins. It returns false
+// and no error if the segment's name is not durable or a resource is exhausted.
 func (p *logSegment) readyToPlace() (bool, error) {
 	if !p.linked.Load() {
 		return false, nil
@@ -174,16 +201,19 @@ func (p *logSegment) readyToPlace() (bool, error) {
 	return err == nil, err
 }
 
+// syncLater asks the committer to sync a write together with the frame.
 func (t *publisher) syncLater(w *disk.WriteOp) {
 	t.syncs = append(t.syncs, disk.SyncOp{File: w.File, Off: w.Off, Len: w.Len()})
 }
 
-// Confirm checks the results of the direct writes.
+// Confirm checks the results of the direct writes. It returns false if one has failed. Unless that error is final, the
+// committer then writes the frame again, with that portion in it.
 func (t *publisher) Confirm(group []commit.Entry) (ok bool, err error) {
 	ok = true
 	for i := range t.portions {
 		if s := &t.portions[i]; s.placed && s.write.Err != nil {
-			ok, err = false, cmp.Or(err, t.fallBack(s, group))
+			ok = false
+			err = cmp.Or(err, t.fallBack(s, group))
 		}
 	}
 	return ok, err
@@ -206,6 +236,9 @@ func (t *publisher) fallBack(s *portion, group []commit.Entry) error {
 // publishPlaced makes a flushed portion readable in its segment, and releases its batches.
 func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LSN) {
 	l, p := s.log, group[s.entries[0]].Ref.(*logSegment)
+
+	// Only the holder of the write-behind lock may change a segment's size. No batch of the log is pending, because
+	// readyToPlace has written them all.
 	l.mu.Lock()
 	w := l.locks.lockWriteBehind()
 	l.flushing.reset()
@@ -219,18 +252,22 @@ func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LS
 			l.recent.Add(recentEntry(e, tail.Ref{}))
 		}
 	}
+
+	// After a direct write the page cache lacks the batches, so readers are directed to the staged copies.
 	if s.direct {
 		l.recent.AddDirect(s.extents)
-		w.wrote(p, t.run, p.seg.AppendDirect)
+		w.markWritten(p, t.run, p.seg.AppendDirect)
 		t.e.count.direct.Add(s.bytes)
 	} else {
-		w.wrote(p, t.run, p.seg.Append)
+		w.markWritten(p, t.run, p.seg.Append)
 		t.e.count.buffered.Add(s.bytes)
 	}
-	p.placedEnd, p.writtenBack = p.seg.Size(), p.seg.Size()
+	p.placedEnd = p.seg.Size()
+	p.writtenBack = p.seg.Size()
 	l.core.Unlock(core.WriteBehindLock)
 	l.changed.Broadcast()
 	l.mu.Unlock()
+
 	for _, b := range t.run {
 		if b.own != nil {
 			b.own.Release()
@@ -273,22 +310,26 @@ func (a appendOp) stagesEarly() bool {
 	return a.via == e.committer && e.direct.Load() && a.via.Queued() <= e.o.LargeCacheBytes/4
 }
 
-// stageAndLock stages b for the end of the log, and locks mu. Callers take turns from reading the end until they have
-// the lock, so the end moves meanwhile only for a batch that is not staged, or that had to wait for space.
+// stageAndLock stages b for the current end of the segment, and locks mu. The copy runs without mu, but under the
+// staging mutex, so other staged batches cannot move the end meanwhile. A batch that is not staged can, and so can one
+// that had to wait for space. The copy may then lie at the wrong offset in its page, and pagesOf stages it again.
 func (l *Log) stageAndLock(b batch.Batch, sums *seal.Blocks) (held batch.Batch, by staged, ok bool) {
 	l.staging.Lock()
 	defer l.staging.Unlock()
 	l.mu.Lock()
 	pos := l.segments.tail
 	l.mu.Unlock()
-	if held, by, ok = l.e.reserveStaged(len(b), pos); ok {
+
+	held, by, ok = l.e.reserveStaged(len(b), pos)
+	if ok {
 		sums.Copy(held, b, pos)
 	}
+
 	l.mu.Lock()
 	return held, by, ok
 }
 
-// reserveStaged returns the memory for a batch of n bytes at pos. ok is false if the cache has no room.
+// reserveStaged returns the memory for a batch of n bytes at pos. ok is false if the cache has no space.
 func (e *Engine) reserveStaged(n int, pos int64) (held batch.Batch, by staged, ok bool) {
 	lead := int(pos % disk.PageSize)
 	pages, chunk := e.large.Reserve(int(disk.PageUp(int64(lead+n))), disk.PageSize)
@@ -298,8 +339,10 @@ func (e *Engine) reserveStaged(n int, pos int64) (held batch.Batch, by staged, o
 	return pages[lead:][:n:n], staged{chunk}, true
 }
 
-// assemble fills in s.write and s.extents for a direct write of a portion. It returns false if the cache has no room.
+// assemble fills in s.write and s.extents for a direct write of a portion. It returns false if the cache has no space,
+// or the segment's last page cannot be read.
 func (t *publisher) assemble(s *portion, group []commit.Entry) bool {
+	// The write begins at a page boundary, so it repeats the bytes that the segment already has in its last page.
 	first := &group[s.entries[0]]
 	p := first.Ref.(*logSegment)
 	pages, ok := p.lastPage(first.Position)
@@ -307,18 +350,24 @@ func (t *publisher) assemble(s *portion, group []commit.Entry) bool {
 		return false
 	}
 	s.write.Off = first.Position - int64(len(pages))
+
+	// pages is the buffer that is being filled, and its first end bytes are in use.
 	var chunk *tail.Chunk
-	end := len(pages) // of the bytes in pages
+	end := len(pages)
 	for _, i := range s.entries {
 		b := group[i].Batch
-		if end+len(b) <= len(pages) { // it fits the padding
+		if end+len(b) <= len(pages) {
+			// The batch fits into the rest of the previous batch's last page.
 			copy(pages[end:], b)
 		} else {
+			// The buffer's whole pages are final. Its partial last page is copied in front of this batch, whose own
+			// pages become the next buffer.
 			whole, partial := splitAtPage(pages[:end])
 			if len(whole) > 0 {
 				s.write.Bufs = append(s.write.Bufs, whole)
 			}
-			if pages, chunk = t.pagesOf(&group[i]); chunk == nil {
+			pages, chunk = t.pagesOf(&group[i])
+			if chunk == nil {
 				s.extents = s.extents[:0]
 				return false
 			}
@@ -327,10 +376,13 @@ func (t *publisher) assemble(s *portion, group []commit.Entry) bool {
 		s.extents = append(s.extents, chunk.Extent(pages[end:][:len(b)], b.BaseOffset(), b.NextOffset()))
 		end += len(b)
 	}
+
+	// Zeros pad the last page. The segment remembers its bytes, so that the next direct write need not read them.
 	clear(pages[end:])
 	s.write.Bufs = append(s.write.Bufs, pages)
 	_, partial := splitAtPage(pages[:end])
-	p.partial, p.partialEnd = append(p.partial[:0], partial...), first.Position+s.bytes
+	p.partial = append(p.partial[:0], partial...)
+	p.partialEnd = first.Position + s.bytes
 	return true
 }
 
@@ -343,14 +395,15 @@ func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
 	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
 }
 
-// pagesOf returns the pages that hold a batch at the offset of its position, and stages it if there are none. They are
-// pinned until the group is flushed. chunk is nil if the cache has no room.
+// pagesOf returns pages that hold a batch at the same offset as the file's pages will. It stages the batch unless Append
+// has done so for that offset. The pages are pinned until the group is flushed. chunk is nil if the cache has no space.
 func (t *publisher) pagesOf(e *commit.Entry) (pages []byte, chunk *tail.Chunk) {
 	if by, ok := e.Owner.(staged); ok {
 		if pages, lead := by.Around(e.Batch, disk.PageSize); int64(lead) == e.Position%disk.PageSize {
 			return pages, by.Chunk
 		}
 	}
+
 	held, by, ok := t.e.reserveStaged(len(e.Batch), e.Position)
 	if !ok {
 		return nil, nil
@@ -367,14 +420,15 @@ func splitAtPage(b []byte) (whole, partial []byte) {
 	return b[:n], b[n:]
 }
 
-// unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery
-// truncates only a log's last segment, so the one before it must have its final size by then.
+// unpadRolled removes the padding that a direct write has left in each segment whose successor gets its first batch in
+// this group. Recovery truncates only a log's last segment, so the one before it must have its final size by then.
 func (t *publisher) unpadRolled(group []commit.Entry) error {
 	for i := range group {
 		if next, ok := group[i].Ref.(*logSegment); ok && group[i].Position == 0 {
 			if p, size := next.log.segments.paddedBefore(next.seg.Base); p != nil {
 				err := t.e.vol.Retry(never, func() error { return p.seg.Unpad(size) })
-				if _ = p.seg.Release(); err != nil { // the sync has reported any error
+				_ = p.seg.Release() // Unpad's sync has reported any error.
+				if err != nil {
 					return err
 				}
 			}
@@ -383,7 +437,8 @@ func (t *publisher) unpadRolled(group []commit.Entry) error {
 	return nil
 }
 
-// paddedBefore returns the padded segment that precedes base, acquired, and its final size; nil if there is none.
+// paddedBefore acquires and returns the segment that precedes base, with its final size. It returns nil if there is no
+// such segment, or if it has no padding.
 func (x *segmentList) paddedBefore(base batch.Offset) (*logSegment, int64) {
 	x.l.mu.Lock()
 	defer x.l.mu.Unlock()
@@ -399,8 +454,8 @@ func (x *segmentList) paddedBefore(base batch.Offset) (*logSegment, int64) {
 	return nil, 0
 }
 
-// draft adds the batch at the end of the log to the segment's seal if direct writes are likely, so that sealing need not
-// read them from the disk. The caller holds the log's lock.
+// draft adds the log's next batch to the draft of the segment's seal, if direct writes are likely. The page cache will
+// not have such batches, so sealing would otherwise read them from the disk. The caller holds the log's lock.
 func (p *logSegment) draft(b batch.Batch, known *seal.Blocks) {
 	l := p.log
 	if l.e.direct.Load() && l.opts().Durability == Fsync && (p.seg.Size() < draftedAnyway || l.ckpt.placing.Load()) {

@@ -15,16 +15,30 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
+// This file is the engine's side of a group commit. The committer (internal/commit) takes a group of the batches that
+// Append has queued, and calls the publisher on its own goroutine:
+//
+//	Write    splits the group into one portion for each log, and places the large ones (write_place.go)
+//	         (the committer then writes the frame, and syncs it together with the placed portions)
+//	Confirm  checks the results of the direct writes (write_place.go)
+//	Flushed  makes the batches readable, calls Observer.Flushed, and hands over to write-behind (write_behind.go)
+//
+// The unlogged committer has no frame. There, Write writes every batch to its segment, and Flushed only reports it.
+// Such a log acknowledges batches from the page cache, so the syncs at the end of the file bound what a power loss
+// takes from it: by count (LogOptions.FlushRecords) and by time (LogOptions.FlushInterval).
+
 // publisher is the engine's commit.Target for one of its two committers. That committer's goroutine owns its state.
 type publisher struct {
-	e        *Engine
-	unlogged bool          // groups are written to their segments instead of being flushed
-	portions []portion     // of the current group
-	syncs    []disk.SyncOp // of the placed portions
-	run      []pending     // scratch
-	held     []*tail.Chunk // pinned until the current group is flushed
+	e *Engine
+	// unlogged is set for the committer that writes groups to their segments instead of the commit log.
+	unlogged bool
 
-	bytes int64 // of the current group's batches
+	// These fields describe the current group.
+	portions []portion
+	syncs    []disk.SyncOp // the syncs that the placed portions need
+	run      []pending     // scratch space for publishPlaced
+	held     []*tail.Chunk // the chunks that stay pinned until the group is flushed
+	bytes    int64         // the total size of the batches
 }
 
 var _ commit.Target = (*publisher)(nil)
@@ -34,15 +48,23 @@ type portion struct {
 	log     *Log
 	entries []int // indexes into the group, in order
 	bytes   int64
-	borrows bool          // some batches are in the caller's memory or staged, and must be released soon
-	extents []tail.Extent // where the caches hold the batches, if they do
+	// borrows is set if a batch is in the caller's memory or is staged. That memory must be released soon, so
+	// write-behind does not wait for more batches.
+	borrows bool
+	// extents says where the caches hold the batches, if they do.
+	extents []tail.Extent
 
-	chosen bool         // for placing, which may still fail
-	placed bool         // the batches go straight to their segment, and not into the frame
-	direct bool         // and bypass the page cache
-	write  disk.WriteOp // of a placed portion. Its File is open until the group is finished
+	// chosen is set if the publisher will try to place the portion, which may still fail.
+	chosen bool
+	// placed is set if the batches go straight to their segment, and not into the frame.
+	placed bool
+	// direct is set if the write of a placed portion bypasses the page cache.
+	direct bool
+	// write is the write of a placed portion. Its File stays open until finish.
+	write disk.WriteOp
 }
 
+// setPlaced records whether the portion is placed. The committer leaves the records of placed entries out of the frame.
 func (s *portion) setPlaced(group []commit.Entry, placed bool) {
 	s.placed = placed
 	for _, i := range s.entries {
@@ -51,15 +73,18 @@ func (s *portion) setPlaced(group []commit.Entry, placed bool) {
 }
 
 // Write prepares a group for its flush. It writes an unlogged group to its segments. For a logged group it places the
-// large portions, and makes all portions sendable.
+// large portions, and lets followers read all portions.
 func (t *publisher) Write(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
-	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
+	// No group may begin after a failure, even if another goroutine has met it (E4).
+	if err := t.e.Err(); err != nil {
 		return commit.Placement{}, err
 	}
+
 	t.split(group)
 	if err := t.unpadRolled(group); err != nil {
 		return commit.Placement{}, err
 	}
+
 	if t.unlogged {
 		return commit.Placement{}, t.writeUnlogged(group)
 	}
@@ -70,12 +95,16 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) (commit.Placement,
 func (t *publisher) split(group []commit.Entry) {
 	t.bytes = 0
 	for i := range group {
+		// Only appends refer to a segment. Trims and drops belong to no portion.
 		p, ok := group[i].Ref.(*logSegment)
 		if !ok {
 			continue
 		}
 		l := p.log
 		t.bytes += int64(len(group[i].Batch))
+
+		// A log's first batch starts its portion, which reuses the slices of an earlier group. Log.portion remembers
+		// the index, so that no map is needed.
 		if l.portion == 0 {
 			n := len(t.portions)
 			t.portions = slices.Grow(t.portions, 1)[:n+1]
@@ -83,31 +112,37 @@ func (t *publisher) split(group []commit.Entry) {
 			*old = portion{log: l, entries: old.entries[:0], extents: old.extents[:0], write: disk.WriteOp{Bufs: old.write.Bufs[:0]}}
 			l.portion = n + 1
 		}
+
 		s := &t.portions[l.portion-1]
 		_, cached := group[i].Owner.(*tail.Chunk)
-		s.entries, s.bytes, s.borrows = append(s.entries, i), s.bytes+int64(len(group[i].Batch)), s.borrows || !cached
+		s.entries = append(s.entries, i)
+		s.bytes += int64(len(group[i].Batch))
+		s.borrows = s.borrows || !cached
 	}
+
 	for i := range t.portions {
 		t.portions[i].log.portion = 0
 	}
 }
 
-// writeUnlogged does one write for each run of adjacent batches.
+// writeUnlogged writes a group to its segments. The batches pass through the write-behind queue like any others, but
+// the committer writes them itself, before they are acknowledged.
 func (t *publisher) writeUnlogged(group []commit.Entry) error {
 	for i := range t.portions {
 		s := &t.portions[i]
 		s.log.unsynced += s.records(group)
-		t.enlist(s, group, 0)
+		t.addPending(s, group, 0)
 	}
 	t.e.writeBehind.add(t.portions)
+
 	if err := t.writePendingOfPortions(len(group)); err != nil {
 		return err
 	}
 	return t.syncByCount()
 }
 
-// writePendingOfPortions writes the pending batches of a group's logs. Large batches take the kernel longer to copy than they take
-// the connections to receive, so several goroutines write those.
+// writePendingOfPortions writes the pending batches of a group's logs. The kernel copies large batches to the page cache
+// more slowly than the connections receive them, so several goroutines write a group of those.
 func (t *publisher) writePendingOfPortions(batches int) error {
 	write := func(s portion) error { return t.e.vol.Retry(never, s.log.writePending) }
 	if len(t.portions) > 1 && t.bytes > int64(batches)*commit.LargeBatch {
@@ -121,25 +156,32 @@ func (t *publisher) writePendingOfPortions(batches int) error {
 	return nil
 }
 
-// Flushed makes a group readable and notifies the observers (E1). Batches in the frame enter the write-behind queue;
-// placed and unlogged ones are already in their segments.
+// Flushed makes a durable group readable and notifies the observers (E1). Batches in the frame enter the write-behind
+// queue. Placed and unlogged ones are already in their segments.
 func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
-	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
+	// Nothing may be acknowledged after a failure, even if another goroutine has met it (E4).
+	if err := t.e.Err(); err != nil {
 		return err
 	}
+
+	// Tell the background work about the new load.
 	t.e.pacer.Appended(t.appends())
 	t.e.checkpoints.due.Store(true)
 	t.e.noteCachesUsed()
 	t.e.reader.Appended(t.bytes)
+
+	// Make the batches readable. For an unlogged group, Write has done that.
 	if !t.unlogged {
 		for i := range t.portions {
 			if s := &t.portions[i]; s.placed {
 				t.publishPlaced(s, group, at)
 			} else {
-				t.enlist(s, group, at)
+				t.addPending(s, group, at)
 			}
 		}
 	}
+
+	// Complete the drops and the trims that the group contains.
 	for i := range group {
 		switch ref := group[i].Ref.(type) {
 		case dropped:
@@ -148,12 +190,19 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 			ref.apply(at)
 		}
 	}
+
+	// The observers acknowledge the producers. Only then does the segment writer learn of the new pending batches.
 	for i := range t.portions {
 		t.notify(t.portions[i].log)
 	}
-	if !t.unlogged && t.e.writeBehind.add(t.portions) {
-		t.e.writeBehind.signal()
+	if !t.unlogged {
+		due := t.e.writeBehind.add(t.portions)
+		if due {
+			t.e.writeBehind.signal()
+		}
 	}
+
+	// If write-behind has fallen too far behind, the next group waits. That bounds the memory of pending batches.
 	t.finish()
 	t.e.writeBehind.throttle()
 	return nil
@@ -173,32 +222,41 @@ func (t *publisher) appends() pace.Appends {
 	return a
 }
 
-// enlist moves the batches of a portion to its log's write-behind queue, where readers find them as soon as they are
-// flushed. The queue owns them from then on.
-func (t *publisher) enlist(s *portion, group []commit.Entry, at commit.LSN) {
+// addPending moves the batches of a portion to its log's write-behind queue, which owns them from then on. Readers find
+// them there as soon as they count as flushed. at is the LSN of their frame, or 0 if they are unlogged.
+func (t *publisher) addPending(s *portion, group []commit.Entry, at commit.LSN) {
 	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.flushing.reset()
 	l.placedLast.Store(false)
-	closed := len(l.segments.list) == 0 // dropped meanwhile
+
+	// A log that was dropped during the flush has no segments any more.
+	closed := len(l.segments.list) == 0
 	for _, i := range s.entries {
 		entry := &group[i]
 		b, own := entry.Batch, entry.Owner
 		base, next := b.BaseOffset(), b.NextOffset()
 		entry.Owner = nil
+
+		// The announcement is durable now, so the log's next large portion may be placed.
 		if entry.Announce {
 			l.ckpt.placing.Store(true)
 		}
+
+		// An unlogged batch counts as flushed only when it is in its segment (markWritten). In a closed log it never
+		// will be, but the observer is still notified.
 		if !t.unlogged || closed {
 			l.core.Flush(next)
 		}
 		if closed {
-			if s.bytes = 0; own != nil {
+			s.bytes = 0 // so that writeBehind.add counts nothing
+			if own != nil {
 				own.Release()
 			}
 			continue
 		}
+
 		var ref tail.Ref
 		if chunk := chunkOf(own); chunk != nil {
 			ref = chunk.Ref(b)
@@ -210,6 +268,7 @@ func (t *publisher) enlist(s *portion, group []commit.Entry, at commit.LSN) {
 	}
 }
 
+// recentEntry tells readers where a batch lies in its segment and, if ref is set, in a cache.
 func recentEntry(e *commit.Entry, ref tail.Ref) tail.Entry {
 	b := e.Batch
 	return tail.Entry{Base: b.BaseOffset(), Next: b.NextOffset(), Segment: e.Segment, Position: e.Position, Size: int32(len(b)), Ref: ref}
@@ -217,10 +276,13 @@ func recentEntry(e *commit.Entry, ref tail.Ref) tail.Entry {
 
 // notify reports the flushed end to the observer, and wakes goroutines that wait for the log to become idle.
 func (t *publisher) notify(l *Log) {
-	end := l.FlushedEnd() // only this goroutine advances it while notifications are outstanding
+	// The observer is called without the log's lock. The end stays valid meanwhile, because only this goroutine advances
+	// it while a notification is outstanding.
+	end := l.FlushedEnd()
 	if l.opts().Observer != nil {
 		l.opts().Observer.Flushed(end)
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.core.Notify(end)
@@ -238,20 +300,25 @@ func (t *publisher) finish() {
 			_ = s.write.File.Close() // the sync has reported any error
 		}
 		clear(s.write.Bufs)
-		s.log, s.write.File = nil, nil
+		s.log = nil
+		s.write.File = nil
 	}
+
 	for _, chunk := range t.held {
 		chunk.Release()
 	}
-	t.portions, t.held = t.portions[:0], t.held[:0]
+	t.portions = t.portions[:0]
+	t.held = t.held[:0]
 }
 
-// Full requests a checkpoint.
+// Full requests a checkpoint, so that the commit log can recycle files.
 func (t *publisher) Full() { t.e.checkpoints.request() }
 
-// Failed releases batches that will never be flushed (E4).
+// Failed records the disk's failure, and releases batches that will never be flushed (E4).
 func (t *publisher) Failed(err error, entries []commit.Entry) {
 	t.e.vol.MarkFailed(err)
+
+	// Followers must stop reading the group before its memory is released.
 	for i := range t.portions {
 		l := t.portions[i].log
 		l.mu.Lock()
@@ -259,6 +326,7 @@ func (t *publisher) Failed(err error, entries []commit.Entry) {
 		l.mu.Unlock()
 	}
 	t.finish()
+
 	for i := range entries {
 		if entries[i].Owner != nil {
 			entries[i].Owner.Release()
@@ -266,10 +334,8 @@ func (t *publisher) Failed(err error, entries []commit.Entry) {
 	}
 }
 
-// An unlogged log acknowledges batches from the page cache. This file has the syncs that bound what a power cut takes from it: by
-// time (LogOptions.FlushInterval) and by count (LogOptions.FlushRecords).
-
-// syncByCount syncs the logs that a written group has brought to LogOptions.FlushRecords, before the group is acknowledged.
+// syncByCount syncs each log of the written group that has reached LogOptions.FlushRecords unsynced records. It runs
+// before the group is acknowledged.
 func (t *publisher) syncByCount() error {
 	var due []*Log
 	for i := range t.portions {
@@ -307,7 +373,7 @@ func (x *pendingTasks) flushLater() {
 	})
 }
 
-// sync is the task that flushLater schedules. After a shortage it tries again one interval later.
+// sync is the task that flushLater schedules. If a resource is exhausted, it tries again one interval later.
 func (x *pendingTasks) sync() {
 	l := x.l
 	if err := l.e.vol.Classify(l.e.syncLogs(l)); err != nil && l.e.Err() == nil {
@@ -325,6 +391,7 @@ func (e *Engine) syncLogs(logs ...*Log) error {
 		segments = l.segments.acquireUnsealed(segments)
 	}
 	defer release(segments)
+
 	files := make([]disk.File, len(segments))
 	for i, p := range segments {
 		files[i] = p.seg.File()
@@ -332,11 +399,13 @@ func (e *Engine) syncLogs(logs ...*Log) error {
 	if err := disk.SyncAll(e.o.FS, files); err != nil {
 		return e.vol.Fail(err)
 	}
+
 	for _, p := range segments {
 		// A concurrent seal may have received the error that this sync would have reported.
 		if err := p.seg.SyncError(); err != nil {
 			return e.vol.Fail(err)
 		}
+
 		if p.linked.Load() {
 			continue
 		}
@@ -349,8 +418,8 @@ func (e *Engine) syncLogs(logs ...*Log) error {
 	return nil
 }
 
-// acquireUnsealed acquires the segments that may have unsynced batches, and appends them to a list. logSegment.dirty cannot tell
-// which those are, because a checkpoint clears it before it syncs them.
+// acquireUnsealed acquires the segments that may have unsynced batches, and appends them to a list. It cannot rely on
+// logSegment.dirty, because a checkpoint clears that flag before it syncs the segment.
 func (x *segmentList) acquireUnsealed(to []*logSegment) []*logSegment {
 	x.l.mu.Lock()
 	defer x.l.mu.Unlock()
