@@ -66,8 +66,9 @@ func (r snapshots) snapshot(name string) error {
 		return bad(at(name, 0, w.size), "not a state snapshot: want at least %d bytes that begin with %q", snapshotHeader, snapshotMagic)
 	}
 	crc, cuts, epochs := le.Uint32(h[8:]), le.Uint32(h[12:]), int64(le.Uint32(h[60:]))
+	segment := int64(le.Uint64(h[24:]))
 	fields := []Field{
-		{"at", int64(0)}, {"log", le.Uint64(h[16:])}, {"cuts", int64(cuts)}, {"segment", int64(le.Uint64(h[24:]))},
+		{"at", int64(0)}, {"log", le.Uint64(h[16:])}, {"cuts", int64(cuts)}, {"segment", segment},
 		{"position", int64(le.Uint64(h[32:]))},
 		{"next", int64(le.Uint64(h[40:]))}, {"lastPosition", int64(le.Uint64(h[48:]))},
 		{"lastCRC", hex32(le.Uint32(h[56:]))}, {"epochs", epochs}, {"crc", hex32(crc)},
@@ -91,7 +92,7 @@ func (r snapshots) snapshot(name string) error {
 	c := &cursor{w, snapshotHeader}
 	for _, part := range []func() error{
 		func() error { return r.snapshotEpochs(c, epochs) }, func() error { return r.snapshotIndex(c) },
-		func() error { return r.snapshotSums(c, int64(le.Uint64(h[24:]))) },
+		func() error { return r.snapshotSums(c, segment) },
 		func() error { return r.snapshotProducers(c) }, func() error { return r.snapshotTransactions(c) },
 		func() error { return r.snapshotAborted(c) },
 	} {
