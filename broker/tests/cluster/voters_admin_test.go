@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ import (
 func TestOperatorMovesVotes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t)
-	harness.Start(t, harness.MemDir(t), append(c.Members.Settings(harness.NewMember(t, 4)), "broker.rack=rack-1")...)
+	fourth := harness.Start(t, harness.MemDir(t), append(c.Members.Settings(harness.NewMember(t, 4)), "broker.rack=rack-1")...)
 	ctx, a := harness.Within(t, 2*harness.Timeout), harness.Connect(t, c.Brokers[1].Endpoint)
 	votersOf := func(all []admin.QuorumMember) (ids []int32) {
 		for _, m := range all {
@@ -52,5 +53,19 @@ func TestOperatorMovesVotes(t *testing.T) {
 		if got := votersOf(all); err != nil || !slices.Equal(got, step.want) {
 			t.Fatalf("%s: voters %v, want %v (%v)", step.name, got, step.want, err)
 		}
+	}
+
+	// Any broker may have been the controller. The refused changes of brokers 2 and 3 leave no line.
+	logs := fourth.Logs.String()
+	for _, b := range c.Brokers {
+		logs += b.Logs.String()
+	}
+	for _, message := range []string{"voter added", "voter removed"} {
+		if !regexp.MustCompile(`msg="` + message + `".* audit\.broker=4\b`).MatchString(logs) {
+			t.Errorf("no audit line says %q of broker 4", message)
+		}
+	}
+	if line := regexp.MustCompile(`msg="voter (added|removed)".* audit\.broker=[23]\b`).FindString(logs); line != "" {
+		t.Errorf("a change that did not happen is audited: %s", line)
 	}
 }

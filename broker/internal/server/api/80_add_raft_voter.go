@@ -23,6 +23,9 @@ func addRaftVoter(r *request) (listen.Pending, error) {
 	if err == nil {
 		err = r.s.admin.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
 	}
+	if err == nil {
+		r.auditChange("voter added", "broker", req.VoterID)
+	}
 	return r.respond(&wire.AddRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }
 
