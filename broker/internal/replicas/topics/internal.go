@@ -85,7 +85,7 @@ func Internal(name string) bool {
 func (m *Manager) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
 	keys, ok := internalTopics[name]
 	if !ok {
-		panic("topics: not an internal topic: " + name + name)
+		panic("topics: not an internal topic: " + name)
 	}
 	if t := m.Topic(name); t != nil {
 		return t, nil
