@@ -106,7 +106,18 @@ func (c *conn) finish(err error, written <-chan struct{}) {
 	close(c.queue)
 	<-written
 
+	_ = c.guard(func() error {
+		c.end(err)
+		return nil
+	})
+}
+
+// end tells the session that the connection has ended with err, and closes the socket.
+func (c *conn) end(err error) {
+	// Even after a panic, the socket is closed before the pages that it may refer to return to their lenders.
 	defer c.send.loans.endAllBut(0)
+	defer c.close()
+
 	c.send.allowOrderlyClose()
 	if e, ok := c.session.(Ender); ok {
 		e.End()
@@ -121,7 +132,6 @@ func (c *conn) finish(err error, written <-chan struct{}) {
 	} else {
 		c.closeNotify()
 	}
-	c.close()
 }
 
 // lingerTime is how long a drained connection waits for the client to close.
@@ -189,7 +199,15 @@ func (c *conn) report(what string, err error) {
 	// Log lines are limited by kind. The kind omits the client's port, which changes with every connection.
 	kind := what + c.listener.Name + c.ip + strings.ReplaceAll(err.Error(), c.nc.RemoteAddr().String(), "")
 	c.s.warnings.warn(kind, what, "listener", c.listener.Name, "remote", c.nc.RemoteAddr(), "err", err)
-	c.s.o.OnRefused(c.listener.Name, c.ip, err.Error())
+	c.onRefused(err)
+}
+
+// onRefused calls Options.OnRefused for a connection that is about to be closed.
+func (c *conn) onRefused(err error) {
+	_ = c.guard(func() error {
+		c.s.o.OnRefused(c.listener.Name, c.ip, err.Error())
+		return nil
+	})
 }
 
 // read serves requests until the client disconnects, violates the protocol, or the connection drains.

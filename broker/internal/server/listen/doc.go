@@ -23,8 +23,7 @@
 //	L3  A connection that is idle or does not read is closed in bounded time, unless it awaits a response. So is one that
 //	    sends a frame slowly, but only while such frames keep others waiting for memory.
 //	    A throttled connection (Muter) is not read from, for at most the idle timeout.
-//	L4  A panic while a connection is set up, or a request is read, served or answered, closes only that connection. It is
-//	    counted, and logged as a bug with its stack.
+//	L4  A panic closes only its own connection. It is counted, and logged as a bug with its stack.
 //	L5  A Frame returns to the pool only when its last reference is released.
 //	L6  Shutdown returns only after every goroutine of the package has exited.
 //	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
@@ -36,7 +35,9 @@
 // # Locks
 //
 // tlsSocket.mu, shared by a TLS connection's reader and writer, is held during socket writes, inside crypto/tls's own
-// lock. conn.mu is held while an Inliner is finished and written, neither of which blocks; it is taken before the
-// budgets' locks. Server.mu and the budgets' locks are taken one at a time. They are never held across a read or a write,
-// a blocking channel operation or a call into a Session.
+// lock. conn.mu is held while an Inliner is finished and written, neither of which blocks, and while a panic in that closes
+// the connection; it is taken before the budgets' locks.
+//
+// Server.mu and the budgets' locks are taken one at a time. They are never held across a read or a write, a blocking
+// channel operation or a call into a Session.
 package listen

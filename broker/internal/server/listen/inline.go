@@ -83,26 +83,42 @@ func (c *conn) endInlineWait() {
 	c.queueInline()
 }
 
-// ready is Peer.Ready. While there is an inline response the queue is empty, and the writer does not use the sender.
+// ready is Peer.Ready. Its caller may serve many connections, so a panic must not reach it (L4).
 func (c *conn) ready() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := c.inline
-	if p == nil || !p.Ready() {
+	if c.inline == nil {
 		return
 	}
 
+	// The connection is closed under the lock, so that no later response can take the place of the failed one (L1).
+	if err := c.guard(c.writeInline); err != nil {
+		c.report("connection closed: cannot send response", err)
+		c.close()
+	}
+}
+
+// writeInline writes the inline response if it is ready. It always returns nil, as the writer reports errors. The caller
+// holds mu. While there is an inline response the queue is empty, and the writer does not use the sender.
+func (c *conn) writeInline() error {
+	// If Ready or Inline panics, the response stays in c.inline, so that the writer still finishes it.
+	p := c.inline
+	if !p.Ready() {
+		return nil
+	}
+	qualifies := p.Inline()
+
 	c.inline = nil
 	othersWaiting := c.s.inline.Add(-1)
-	if othersWaiting >= maxInline || !p.Inline() {
+	if othersWaiting >= maxInline || !qualifies {
 		c.push(p)
-		return
+		return nil
 	}
 
 	// This goroutine must not wait for the client, so the writer gets whatever the socket does not take, and any error.
 	o := &c.inlineOut
 	defer o.reset()
-	if err := c.guard(func() error { return p.Finish(c.ctx, o) }); err != nil {
+	if err := p.Finish(c.ctx, o); err != nil {
 		c.push(&remainder{err: err})
 	} else if rest, done := c.send.try(o.buf); !done {
 		c.push(&remainder{bytes: slices.Clone(rest), held: o.held})
@@ -110,6 +126,7 @@ func (c *conn) ready() {
 	} else {
 		c.waiting.Add(-1)
 	}
+	return nil
 }
 
 // remainder is what an inline response leaves to the writer: the bytes that the socket did not take, or an error.

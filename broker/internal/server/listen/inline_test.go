@@ -30,6 +30,7 @@ type inlined struct {
 	done     chan struct{}
 	refuses  atomic.Bool
 	finished atomic.Int32
+	panicIn  atomic.Value // the name of the step that panics
 }
 
 const hugeResponse = 32 << 20 // more than a socket takes at once
@@ -48,9 +49,21 @@ func (p *inlined) complete() {
 	p.notify()
 }
 
-func (p *inlined) Inline() bool { return !p.refuses.Load() }
+func (p *inlined) step(name string) {
+	if p.panicIn.Load() == name {
+		panic("a bug")
+	}
+}
+
+func (p *inlined) Release() { p.step("Release") }
+
+func (p *inlined) Inline() bool {
+	p.step("Inline")
+	return !p.refuses.Load()
+}
 
 func (p *inlined) Ready() bool {
+	p.step("Ready")
 	select {
 	case <-p.done:
 		return true
@@ -69,6 +82,7 @@ func (p *inlined) Finish(ctx context.Context, o *Out) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	o.Hold(p)
 	body := p.body
 	switch body {
 	case "error":

@@ -188,7 +188,7 @@ func (s *Server) reportRefusal(c *conn, what string, err error) {
 	// Log lines are limited by kind. The kind omits the counts after the colon, which keep changing.
 	kind, _, _ := strings.Cut(err.Error(), ":")
 	s.warnings.warn(what+c.ip+kind, what, "remote", c.nc.RemoteAddr(), "err", err)
-	s.o.OnRefused(c.listener.Name, c.ip, err.Error())
+	c.onRefused(err)
 }
 
 func (s *Server) register(c *conn) error {

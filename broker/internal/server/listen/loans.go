@@ -47,12 +47,15 @@ func (s *sender) endAckedLoans() {
 
 // endAllBut ends the loans that cannot be among the last bytes that were sent.
 func (l *loans) endAllBut(last int) {
+	// The ended loans are removed even after a panic, so that none is ended twice (L4).
 	n := 0
-	for ; n < len(l.open) && l.bytes-l.open[n].bytes >= last; n++ {
-		l.bytes -= l.open[n].bytes
-		l.open[n].end()
+	defer func() { l.open = slices.Delete(l.open, 0, n) }()
+	for n < len(l.open) && l.bytes-l.open[n].bytes >= last {
+		acked := l.open[n]
+		n++
+		l.bytes -= acked.bytes
+		acked.end()
 	}
-	l.open = slices.Delete(l.open, 0, n)
 }
 
 // allowOrderlyClose lets the socket send its queue after it is closed, unless that holds lent pages.

@@ -107,9 +107,12 @@ func (o *Out) flattenBelow(size int) error {
 	defer outs.Put(spare)
 	flat := slices.Grow((*spare)[:0], o.flatBytes(size))
 
-	kept := o.spans[:0]
+	// The spans leave o meanwhile, so that a reset after a panic releases none of them twice (L4).
+	spans := o.spans
+	o.spans = nil
+	kept := spans[:0]
 	from := 0
-	for i, s := range o.spans {
+	for i, s := range spans {
 		flat = append(flat, o.buf[from:s.at]...)
 		from = s.at
 		if _, _, ok := s.span.File(); (ok || s.span.Buffers() != nil) && s.span.Size() >= size {
@@ -125,7 +128,7 @@ func (o *Out) flattenBelow(size int) error {
 		}
 		if err != nil {
 			// reset must release exactly the spans that have not been released here.
-			o.spans = slices.Concat(kept, o.spans[i:])
+			o.spans = slices.Concat(kept, spans[i:])
 			return err
 		}
 		o.inSpan -= s.span.Size()
@@ -144,21 +147,25 @@ const maxKeptSpans = 256
 
 // reset empties o, releases its spans, and returns the buffer to the pool unless it is large.
 func (o *Out) reset() {
-	for _, s := range o.spans {
-		s.span.Release()
-	}
 	if o.pooled != nil {
 		*o.pooled = reusable(o.buf)
 		outs.Put(o.pooled)
 	}
-	for _, r := range o.held {
-		r.Release()
-	}
-	clear(o.held)
-	if cap(o.spans) > maxKeptSpans {
+
+	// o is emptied first, so that another reset after a panic releases nothing twice (L4).
+	spans, held := o.spans, o.held
+	*o = Out{spans: spans[:0], held: held[:0]}
+	if cap(spans) > maxKeptSpans {
 		o.spans = nil
 	}
-	*o = Out{spans: o.spans[:0], held: o.held[:0]}
+
+	for _, s := range spans {
+		s.span.Release()
+	}
+	for _, r := range held {
+		r.Release()
+	}
+	clear(held)
 }
 
 // reusable is b emptied, or nil if it is too large to keep.
