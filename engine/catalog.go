@@ -43,29 +43,6 @@ func newCatalog(p *recovery.Plan) *catalog {
 	return c
 }
 
-// names lists the logs, sorted.
-func (c *catalog) names() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	out := make([]string, 0, len(c.known))
-	for _, s := range c.known {
-		if s.Name != "" { // otherwise the name was lost with the directory (adopt)
-			out = append(out, s.Name)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
-// find looks up a log by name. The caller holds mu.
-func (c *catalog) find(name string) (s commit.LogState, exists bool) {
-	id, exists := c.ids[name]
-	if !exists {
-		return s, false
-	}
-	return c.known[id], true
-}
-
 // lookUp finds a log that is about to be opened. earlier means that it existed in an earlier run, and may have lost its
 // name along with its directory.
 func (c *catalog) lookUp(name string, earlier bool) (s commit.LogState, exists, adopted bool, err error) {
@@ -87,6 +64,15 @@ func (c *catalog) lookUp(name string, earlier bool) (s commit.LogState, exists, 
 	return s, exists, adopted, err
 }
 
+// find looks up a log by name. The caller holds mu.
+func (c *catalog) find(name string) (s commit.LogState, exists bool) {
+	id, exists := c.ids[name]
+	if !exists {
+		return s, false
+	}
+	return c.known[id], true
+}
+
 // adopt assigns name to a log whose name was lost with its directory. If there are several, any will do, since none has
 // a directory. The caller holds mu.
 func (c *catalog) adopt(name string) (s commit.LogState, found bool) {
@@ -100,13 +86,6 @@ func (c *catalog) adopt(name string) (s commit.LogState, found bool) {
 	return s, false
 }
 
-// put records that a log exists, with its state while it is not open.
-func (c *catalog) put(s commit.LogState) {
-	c.mu.Lock()
-	c.known[s.ID], c.ids[s.Name] = s, s.ID
-	c.mu.Unlock()
-}
-
 // newID returns the ID for a new log.
 func (c *catalog) newID() uint64 {
 	c.mu.Lock()
@@ -115,19 +94,32 @@ func (c *catalog) newID() uint64 {
 	return c.nextLog - 1
 }
 
+// put records that a log exists, with its state while it is not open.
+func (c *catalog) put(s commit.LogState) {
+	c.mu.Lock()
+	c.known[s.ID], c.ids[s.Name] = s, s.ID
+	c.mu.Unlock()
+}
+
+// names lists the logs, sorted.
+func (c *catalog) names() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := make([]string, 0, len(c.known))
+	for _, s := range c.known {
+		if s.Name != "" { // otherwise the name was lost with the directory (adopt)
+			out = append(out, s.Name)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
 // open lists the open logs.
 func (c *catalog) open() []*Log {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.logs))
-}
-
-// close rejects new logs and returns the open ones. first is false on later calls.
-func (c *catalog) close() (logs []*Log, first bool) {
-	c.mu.Lock()
-	first, c.closed = !c.closed, true
-	c.mu.Unlock()
-	return c.open(), first
 }
 
 // capture adds every log's state to a checkpoint, and returns the work that it requires. No log is dropped or opened
@@ -160,4 +152,12 @@ func (c *catalog) captureLog(l *Log) (s commit.LogState, work checkpointWork, ok
 	}
 	s, work = l.ckpt.capture(new(snapshotBudget))
 	return s, work, true
+}
+
+// close rejects new logs and returns the open ones. first is false on later calls.
+func (c *catalog) close() (logs []*Log, first bool) {
+	c.mu.Lock()
+	first, c.closed = !c.closed, true
+	c.mu.Unlock()
+	return c.open(), first
 }

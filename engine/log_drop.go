@@ -11,29 +11,11 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
-	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/work"
 )
-
-// drop is a log that is being deleted:
-//
-//	Drop entry flushed ─▶ all work in the directory ended, files closed ─▶ renamed to ID.deleted
-//	─▶ data directory synced ─▶ files removed
-//
-// The log is gone after the first step, because recovery finishes an interrupted drop. Resource exhaustion in a later
-// step therefore blocks nothing: the next checkpoint, or the next user of the name, continues the drop.
-type drop struct {
-	name  string
-	at    commit.LSN // replay must start at or below it until the directory is gone
-	idle  bool       // all work in the directory has ended
-	moved string     // the directory's path once it is renamed; owned by drops.move
-	keep  string     // where the directory goes instead of being removed, or ""
-
-	segments []*segment.Segment // that the log had, if it was open; released
-}
 
 // Drop durably deletes a log and its data, and its unsettled copies. Existing Spans stay readable until released, and queued
 // batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
@@ -43,16 +25,6 @@ func (e *Engine) Drop(name string) error {
 	}
 	e.reservations.Release(name)
 	return e.drop(name, "")
-}
-
-// all returns the segments, without acquiring them.
-func (x *segmentList) all() (segments []*segment.Segment) {
-	x.l.mu.Lock()
-	defer x.l.mu.Unlock()
-	for _, p := range x.list {
-		segments = append(segments, p.seg)
-	}
-	return segments
 }
 
 func (e *Engine) drop(name, keep string) error {
@@ -94,6 +66,23 @@ func (e *Engine) drop(name, keep string) error {
 	return err
 }
 
+// drop is a log that is being deleted:
+//
+//	Drop entry flushed ─▶ all work in the directory ended, files closed ─▶ renamed to ID.deleted
+//	─▶ data directory synced ─▶ files removed
+//
+// The log is gone after the first step, because recovery finishes an interrupted drop. Resource exhaustion in a later
+// step therefore blocks nothing: the next checkpoint, or the next user of the name, continues the drop.
+type drop struct {
+	name  string
+	at    commit.LSN // replay must start at or below it until the directory is gone
+	idle  bool       // all work in the directory has ended
+	moved string     // the directory's path once it is renamed; owned by drops.move
+	keep  string     // where the directory goes instead of being removed, or ""
+
+	segments []*segment.Segment // that the log had, if it was open; released
+}
+
 // dropped is closed when a Drop entry is flushed.
 type dropped chan struct{}
 
@@ -127,20 +116,13 @@ func (c *catalog) remove(s commit.LogState, segments []*segment.Segment) {
 	c.drops[s.ID].idle, c.drops[s.ID].segments = true, segments
 }
 
-// revoke waits for all work in a stopped log's directory to end, and prevents more. Work by path name could otherwise
-// affect a new log of the same name.
-func (x *opLocks) revoke() {
-	l := x.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for l.core.RequestExclusive(); !l.core.TryExclusive(); {
-		l.changed.Wait()
-	}
-	for !l.core.TryLock(core.SnapshotLock) {
-		l.changed.Wait()
-	}
-	l.core.Drop()
-	l.changed.Broadcast()
+// idleDrops returns the dropped logs in whose directories all work has ended.
+func (c *catalog) idleDrops() map[uint64]*drop {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	idle := maps.Clone(c.drops)
+	maps.DeleteFunc(idle, func(_ uint64, d *drop) bool { return !d.idle })
+	return idle
 }
 
 // drops finishes the deletion of dropped logs.
@@ -152,6 +134,17 @@ type drops struct {
 // finish renames the idle directories of dropped logs and starts deleting their files. It may be retried after an
 // error.
 func (x *drops) finish() error { return x.moving.Exclusive(x.move) }
+
+// vacate ensures that no dropped log's directory occupies a name. Errors: those of Volume.Classify.
+func (x *drops) vacate(name string) error {
+	e := x.e
+	for _, d := range e.catalog.idleDrops() {
+		if d.name == name {
+			return e.vol.Classify(e.drops.finish())
+		}
+	}
+	return nil
+}
 
 func (x *drops) move() error {
 	e := x.e
@@ -189,26 +182,6 @@ func (x *drops) move() error {
 	for _, d := range idle {
 		if d.keep == "" {
 			x.sweep(logdir.Dir{FS: e.o.FS, Path: d.moved}, d.segments)
-		}
-	}
-	return nil
-}
-
-// idleDrops returns the dropped logs in whose directories all work has ended.
-func (c *catalog) idleDrops() map[uint64]*drop {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	idle := maps.Clone(c.drops)
-	maps.DeleteFunc(idle, func(_ uint64, d *drop) bool { return !d.idle })
-	return idle
-}
-
-// vacate ensures that no dropped log's directory occupies a name. Errors: those of Volume.Classify.
-func (x *drops) vacate(name string) error {
-	e := x.e
-	for _, d := range e.catalog.idleDrops() {
-		if d.name == name {
-			return e.vol.Classify(e.drops.finish())
 		}
 	}
 	return nil

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
@@ -65,6 +64,79 @@ func (x *opLocks) unlock(locks core.Locks) {
 	l.changed.Broadcast()
 }
 
+func (x *opLocks) closed() bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.core.Closed()
+}
+
+// awaitIdle waits until nothing changes the files of a stopped log any more. Work in progress ends soon, but may need a
+// checkpoint to do so.
+func (x *opLocks) awaitIdle() {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.core.Held(core.MaintenanceLock|core.SegmentListLock) || l.core.ExclusiveRequested() {
+		l.changed.Wait()
+	}
+}
+
+// maintenanceLock is a held core.MaintenanceLock: the right to work on a log's rolled segments. A request for the
+// exclusive lock interrupts its holder.
+type maintenanceLock struct{ l *Log }
+
+// errInterrupted ends maintenance when the exclusive lock is requested. Maintenance resumes afterwards.
+var errInterrupted = errors.New("maintenance interrupted")
+
+// lockMaintenance waits for the maintenance lock. It returns false if the log is dropped.
+func (x *opLocks) lockMaintenance() (c maintenanceLock, ok bool) {
+	return maintenanceLock{x.l}, x.lock(core.MaintenanceLock)
+}
+
+func (c maintenanceLock) unlock() { c.l.locks.unlock(core.MaintenanceLock) }
+
+// limiter paces long work as the given task. It fails when the engine or the log is closed, or the exclusive lock is
+// requested, because those wait for the work to end.
+func (c maintenanceLock) limiter(t pace.Task) func(n int) error {
+	l := c.l
+	return func(n int) error {
+		l.mu.Lock()
+		closed, asked := l.core.Closed(), l.locks.interrupted
+		l.mu.Unlock()
+		switch {
+		case closed:
+			return fmt.Errorf("%w: %s", ErrClosed, l.name)
+		case l.e.Err() == nil && l.e.pacer.Wait(t, int64(n), asked):
+			return nil
+		}
+		select {
+		case <-asked:
+			return errInterrupted
+		default:
+			return fault.ErrStopped
+		}
+	}
+}
+
+// lockSegmentList waits for the segment-list lock, for the last step of the work. Errors: errInterrupted, ErrClosed.
+func (c maintenanceLock) lockSegmentList() (segmentListLock, error) {
+	l := c.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for {
+		switch {
+		case l.core.Closed():
+			return segmentListLock{}, fmt.Errorf("%w: %s", ErrClosed, l.name)
+		case l.core.Interrupted():
+			return segmentListLock{}, errInterrupted
+		case l.core.TryLock(core.SegmentListLock):
+			return segmentListLock{l}, nil
+		}
+		l.changed.Wait()
+	}
+}
+
 // exclusiveLock is exclusive access to a log: nothing else works on its files, and nothing is appended.
 type exclusiveLock struct {
 	segmentListLock
@@ -113,6 +185,22 @@ func (x *opLocks) endExclusive() {
 	}
 }
 
+// revoke waits for all work in a stopped log's directory to end, and prevents more. Work by path name could otherwise
+// affect a new log of the same name.
+func (x *opLocks) revoke() {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.core.RequestExclusive(); !l.core.TryExclusive(); {
+		l.changed.Wait()
+	}
+	for !l.core.TryLock(core.SnapshotLock) {
+		l.changed.Wait()
+	}
+	l.core.Drop()
+	l.changed.Broadcast()
+}
+
 // interrupt stops the holder of the maintenance lock. The caller holds mu.
 func (x *opLocks) interrupt() {
 	if !x.isInterrupted() {
@@ -137,81 +225,4 @@ func (x *opLocks) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return x.isInterrupted()
-}
-
-// awaitIdle waits until nothing changes the files of a stopped log any more. Work in progress ends soon, but may need a
-// checkpoint to do so.
-func (x *opLocks) awaitIdle() {
-	l := x.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for l.core.Held(core.MaintenanceLock|core.SegmentListLock) || l.core.ExclusiveRequested() {
-		l.changed.Wait()
-	}
-}
-
-func (x *opLocks) closed() bool {
-	l := x.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.core.Closed()
-}
-
-// maintenanceLock is a held core.MaintenanceLock: the right to work on a log's rolled segments. A request for the
-// exclusive lock interrupts its holder.
-type maintenanceLock struct{ l *Log }
-
-// errInterrupted ends maintenance when the exclusive lock is requested. Maintenance resumes afterwards.
-var errInterrupted = errors.New("maintenance interrupted")
-
-// limiter paces long work as the given task. It fails when the engine or the log is closed, or the exclusive lock is
-// requested, because those wait for the work to end.
-func (c maintenanceLock) limiter(t pace.Task) func(n int) error {
-	l := c.l
-	return func(n int) error {
-		l.mu.Lock()
-		closed, asked := l.core.Closed(), l.locks.interrupted
-		l.mu.Unlock()
-		switch {
-		case closed:
-			return fmt.Errorf("%w: %s", ErrClosed, l.name)
-		case l.e.Err() == nil && l.e.pacer.Wait(t, int64(n), asked):
-			return nil
-		}
-		select {
-		case <-asked:
-			return errInterrupted
-		default:
-			return fault.ErrStopped
-		}
-	}
-}
-
-// lockSegmentList waits for the segment-list lock, for the last step of the work. Errors: errInterrupted, ErrClosed.
-func (c maintenanceLock) lockSegmentList() (segmentListLock, error) {
-	l := c.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for {
-		switch {
-		case l.core.Closed():
-			return segmentListLock{}, fmt.Errorf("%w: %s", ErrClosed, l.name)
-		case l.core.Interrupted():
-			return segmentListLock{}, errInterrupted
-		case l.core.TryLock(core.SegmentListLock):
-			return segmentListLock{l}, nil
-		}
-		l.changed.Wait()
-	}
-}
-
-func (c maintenanceLock) unlock() { c.l.locks.unlock(core.MaintenanceLock) }
-
-// has reports whether the log is open and still contains p. Findings in a segment that was truncated, compacted or
-// trimmed away meanwhile are void.
-func (x *segmentList) has(p *logSegment) bool {
-	l := x.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return !l.core.Closed() && slices.Contains(x.list, p)
 }

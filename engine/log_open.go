@@ -254,32 +254,6 @@ func (x *loader) segments() error {
 	return x.checkPrefixSums()
 }
 
-// sealedEnd returns the base offset of the next segment according to the last loaded segment's seal, or NoOffset.
-func (x *loader) sealedEnd() batch.Offset {
-	if n := len(x.l.segments.list); n > 0 {
-		return x.l.segments.list[n-1].seg.End()
-	}
-	return batch.NoOffset
-}
-
-// checkPrefixSums compares the batch offsets, lengths and epochs, which no CRC covers until a segment is sealed, with
-// the checkpoint's prefix sums. It skips a segment that was empty at the checkpoint in a compacted log, because
-// compaction may since have merged the following segments into it.
-func (x *loader) checkPrefixSums() error {
-	for _, p := range x.l.segments.list {
-		i := slices.IndexFunc(x.s.Rolled, func(c commit.Chain) bool { return c.Base == p.seg.Base })
-		if i >= 0 && !p.seg.Sealed() && p.seg.PrefixSum() != x.s.Rolled[i].Prefix && (x.s.Rolled[i].Prefix != 0 || !x.s.Compacted) {
-			return fmt.Errorf("%w: log %s: the header checksum of segment %s is %08x, the checkpoint says %08x; restore it from a backup",
-				ErrCorrupt, x.l.name, segment.Name(p.seg.Base), p.seg.PrefixSum(), x.s.Rolled[i].Prefix)
-		}
-		if p.seg.Base == x.s.Segment && (p.seg.Size() != x.s.Position || p.seg.PrefixSum() != x.s.Prefix) {
-			return fmt.Errorf("%w: log %s: segment %s has %d bytes of batches and header checksum %08x, the checkpoint says %d and %08x; restore it from a backup",
-				ErrCorrupt, x.l.name, segment.Name(x.s.Segment), p.seg.Size(), p.seg.PrefixSum(), x.s.Position, x.s.Prefix)
-		}
-	}
-	return nil
-}
-
 // liveSegments lists the log's segments. Trimmed ones are deleted only after the next checkpoint, because the
 // checkpoint on disk may still name them.
 func (x *loader) liveSegments() ([]batch.Offset, error) {
@@ -335,6 +309,23 @@ func (x *loader) loadSnapshot(bases []batch.Offset) error {
 	return x.replayObsolete(bases[0])
 }
 
+// readSnapshot reads a snapshot file. It returns nil unless the snapshot belongs to this log, has the given truncation
+// count, and ends at or below end. The count does not matter for the start snapshot, because no truncation reaches
+// below the first segment.
+func (x *checkpointState) readSnapshot(name string, truncations uint32, end batch.Offset) (*logstate.Snapshot, error) {
+	l := x.l
+	r, err := logstate.Read(l.dir.FS, path.Join(l.dir.Path, name))
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, logstate.ErrCorrupt):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case r.Log != l.id || r.Truncations != truncations && name == logstate.SnapshotFile || r.Next > end:
+		return nil, nil
+	}
+	return r, nil
+}
+
 // replayObsolete replays the obsolete segments, which end at next, if no snapshot covers them. That happens if the
 // power failed before the first checkpoint after a trim. If they are incomplete, a checkpoint was written without space
 // for a snapshot, and the state starts empty.
@@ -370,21 +361,12 @@ func (x *loader) replayObsolete(next batch.Offset) error {
 	return nil
 }
 
-// readSnapshot reads a snapshot file. It returns nil unless the snapshot belongs to this log, has the given truncation
-// count, and ends at or below end. The count does not matter for the start snapshot, because no truncation reaches
-// below the first segment.
-func (x *checkpointState) readSnapshot(name string, truncations uint32, end batch.Offset) (*logstate.Snapshot, error) {
-	l := x.l
-	r, err := logstate.Read(l.dir.FS, path.Join(l.dir.Path, name))
-	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, logstate.ErrCorrupt):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	case r.Log != l.id || r.Truncations != truncations && name == logstate.SnapshotFile || r.Next > end:
-		return nil, nil
+// sealedEnd returns the base offset of the next segment according to the last loaded segment's seal, or NoOffset.
+func (x *loader) sealedEnd() batch.Offset {
+	if n := len(x.l.segments.list); n > 0 {
+		return x.l.segments.list[n-1].seg.End()
 	}
-	return r, nil
+	return batch.NoOffset
 }
 
 // segment opens one segment, and replays the headers and markers of its batches beyond the snapshot.
@@ -419,22 +401,6 @@ func (x *loader) segment(base batch.Offset, last bool) (next batch.Offset, err e
 		p.seg.SetAllocated(size)
 	}
 	return next, err
-}
-
-// scan reads the headers of a segment that has no seal.
-func (x *loader) scan(p *logSegment, size int64) (next batch.Offset, err error) {
-	var bad error
-	markers := false
-	next, err = p.seg.Scan(size, func(h batch.Batch) {
-		markers = markers || h.Control()
-		if p.noteLast(h); bad == nil {
-			bad = x.rebuilder.Replay(h, p.seg.Aborted())
-		}
-	})
-	if r := x.snapshot; r != nil && p.seg.Base < r.Next && p.seg.Base != r.Segment && !r.RestoreAborted(p.seg) && markers {
-		x.missingAborted = true
-	}
-	return next, logstate.AsCorrupt(errors.Join(err, bad))
 }
 
 // open opens a segment by its seal if it has one. The last segment is always opened unsealed.
@@ -474,6 +440,22 @@ func (x *loader) open(base batch.Offset, last bool) (*logSegment, error) {
 	return p, nil
 }
 
+// scan reads the headers of a segment that has no seal.
+func (x *loader) scan(p *logSegment, size int64) (next batch.Offset, err error) {
+	var bad error
+	markers := false
+	next, err = p.seg.Scan(size, func(h batch.Batch) {
+		markers = markers || h.Control()
+		if p.noteLast(h); bad == nil {
+			bad = x.rebuilder.Replay(h, p.seg.Aborted())
+		}
+	})
+	if r := x.snapshot; r != nil && p.seg.Base < r.Next && p.seg.Base != r.Segment && !r.RestoreAborted(p.seg) && markers {
+		x.missingAborted = true
+	}
+	return next, logstate.AsCorrupt(errors.Join(err, bad))
+}
+
 // rebuildTransactions rebuilds all transaction state from the batches. Errors: ErrCorrupt, I/O errors.
 func (x *loader) rebuildTransactions() error {
 	x.rebuilder.Txns = txn.Table{}
@@ -486,6 +468,24 @@ func (x *loader) rebuildTransactions() error {
 		err := logstate.Walk(p.seg, p.seg.Size(), p.seg.Next(), func(h batch.Batch) error { return x.rebuilder.ReplayTransaction(h, into) })
 		if err != nil {
 			return fmt.Errorf("log %s: %w", x.l.name, err)
+		}
+	}
+	return nil
+}
+
+// checkPrefixSums compares the batch offsets, lengths and epochs, which no CRC covers until a segment is sealed, with
+// the checkpoint's prefix sums. It skips a segment that was empty at the checkpoint in a compacted log, because
+// compaction may since have merged the following segments into it.
+func (x *loader) checkPrefixSums() error {
+	for _, p := range x.l.segments.list {
+		i := slices.IndexFunc(x.s.Rolled, func(c commit.Chain) bool { return c.Base == p.seg.Base })
+		if i >= 0 && !p.seg.Sealed() && p.seg.PrefixSum() != x.s.Rolled[i].Prefix && (x.s.Rolled[i].Prefix != 0 || !x.s.Compacted) {
+			return fmt.Errorf("%w: log %s: the header checksum of segment %s is %08x, the checkpoint says %08x; restore it from a backup",
+				ErrCorrupt, x.l.name, segment.Name(p.seg.Base), p.seg.PrefixSum(), x.s.Rolled[i].Prefix)
+		}
+		if p.seg.Base == x.s.Segment && (p.seg.Size() != x.s.Position || p.seg.PrefixSum() != x.s.Prefix) {
+			return fmt.Errorf("%w: log %s: segment %s has %d bytes of batches and header checksum %08x, the checkpoint says %d and %08x; restore it from a backup",
+				ErrCorrupt, x.l.name, segment.Name(x.s.Segment), p.seg.Size(), p.seg.PrefixSum(), x.s.Position, x.s.Prefix)
 		}
 	}
 	return nil

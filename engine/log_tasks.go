@@ -37,6 +37,14 @@ type pendingTasks struct {
 	backlog   cleanerBacklog
 }
 
+// request requests tasks. The caller does not hold mu.
+func (x *pendingTasks) request(w task) {
+	l := x.l
+	l.mu.Lock()
+	x.requestLocked(w)
+	l.mu.Unlock()
+}
+
 // requestLocked requests tasks. The caller holds mu.
 func (x *pendingTasks) requestLocked(w task) {
 	l := x.l
@@ -48,14 +56,6 @@ func (x *pendingTasks) requestLocked(w task) {
 		l.e.tasks.Add(x)
 	}
 	x.requested |= w
-}
-
-// request requests tasks. The caller does not hold mu.
-func (x *pendingTasks) request(w task) {
-	l := x.l
-	l.mu.Lock()
-	x.requestLocked(w)
-	l.mu.Unlock()
 }
 
 // take clears and returns the requested tasks among of.
@@ -89,12 +89,6 @@ func (x *pendingTasks) Run() {
 // errQueueClosed means that the next Open does the remaining work.
 var errQueueClosed = errors.New("the engine is closed")
 
-// maintenanceJob is a log's entry in the maintenance queue.
-type maintenanceJob struct{ *pendingTasks }
-
-// Run implements work.Job.
-func (j maintenanceJob) Run() { j.maintain() }
-
 // runMaintenance is the maintenance goroutine. It seals segments, and starts the compactions that are due.
 func (x *housekeeper) runMaintenance() {
 	e := x.e
@@ -112,6 +106,12 @@ func (x *housekeeper) runMaintenance() {
 		}
 	}
 }
+
+// maintenanceJob is a log's entry in the maintenance queue.
+type maintenanceJob struct{ *pendingTasks }
+
+// Run implements work.Job.
+func (j maintenanceJob) Run() { j.maintain() }
 
 // maintain seals the log's rolled segments, and queues it for compaction if that is due. If the maintenance lock is held,
 // the task is requeued on release.
@@ -152,11 +152,6 @@ func (x *pendingTasks) recheckLater() {
 	default:
 		x.recheck.Reset(delay)
 	}
-}
-
-// lockMaintenance waits for the maintenance lock. It returns false if the log is dropped.
-func (x *opLocks) lockMaintenance() (c maintenanceLock, ok bool) {
-	return maintenanceLock{x.l}, x.lock(core.MaintenanceLock)
 }
 
 // seal seals the log's rolled, fully written segments.
@@ -217,19 +212,4 @@ func (c maintenanceLock) removed(p *logSegment) bool {
 	c.l.mu.Lock()
 	defer c.l.mu.Unlock()
 	return !c.l.core.Closed() && !slices.Contains(c.l.segments.list, p)
-}
-
-// reportCompaction handles the result of a compaction.
-func (c maintenanceLock) reportCompaction(err error) {
-	l := c.l
-	switch {
-	case disk.SyncFailed(err):
-		_ = l.e.vol.Fail(fmt.Errorf("compaction of %s: %w", l.name, err))
-	case err == nil, errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted), l.locks.closed():
-	case errors.Is(err, ErrCorrupt), errors.Is(err, segment.ErrCorrupt), errors.Is(err, ErrClosed):
-		l.e.o.Logger.Warn("compaction stopped", "log", l.name, "err", err)
-	default:
-		// after a transient error, the next retention check retries
-		_ = l.e.vol.Classify(fmt.Errorf("compaction of %s: %w", l.name, err))
-	}
 }

@@ -102,10 +102,6 @@ func (o *Options) defaults() {
 	o.ReserveBytes = max(o.ReserveBytes, 0)
 }
 
-func (o *Options) burstLimits() commit.BurstLimits {
-	return commit.BurstLimits{Time: cmp.Or(o.BurstTime, defaultBurstTime), Bytes: o.BurstBytes, Grows: o.commitLogGrows, AnyDisk: o.BurstTime > 0}
-}
-
 func setDefault[T int | int64 | time.Duration](p *T, v T) {
 	if *p == 0 {
 		*p = v
@@ -136,24 +132,8 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// Durability selects where a batch must be before Observer.Flushed reports it.
-type Durability uint8
-
-// The durability levels.
-const (
-	// Fsync means synced to disk. A power cut loses nothing that was reported.
-	Fsync Durability = iota
-	// Interval means in the page cache, and synced at most LogOptions.FlushInterval later.
-	Interval
-	// PageCache means in the page cache, and synced by the next checkpoint. This is like Kafka's default.
-	PageCache
-)
-
-func (d Durability) String() string {
-	if d > PageCache {
-		return fmt.Sprintf("Durability(%d)", d)
-	}
-	return [...]string{"fsync", "interval", "page-cache"}[d]
+func (o *Options) burstLimits() commit.BurstLimits {
+	return commit.BurstLimits{Time: cmp.Or(o.BurstTime, defaultBurstTime), Bytes: o.BurstBytes, Grows: o.commitLogGrows, AnyDisk: o.BurstTime > 0}
 }
 
 // LogOptions configure one Log. Zero values select the defaults.
@@ -198,6 +178,26 @@ func (o *LogOptions) defaults(commitFileBytes int64) {
 	}
 	o.SegmentBytes = min(o.SegmentBytes, segment.MaxBytes)
 	o.MaxBatchBytes = int(min(int64(o.MaxBatchBytes), commit.MaxBatch(commitFileBytes)))
+}
+
+// Durability selects where a batch must be before Observer.Flushed reports it.
+type Durability uint8
+
+// The durability levels.
+const (
+	// Fsync means synced to disk. A power cut loses nothing that was reported.
+	Fsync Durability = iota
+	// Interval means in the page cache, and synced at most LogOptions.FlushInterval later.
+	Interval
+	// PageCache means in the page cache, and synced by the next checkpoint. This is like Kafka's default.
+	PageCache
+)
+
+func (d Durability) String() string {
+	if d > PageCache {
+		return fmt.Sprintf("Durability(%d)", d)
+	}
+	return [...]string{"fsync", "interval", "page-cache"}[d]
 }
 
 // Observer receives a log's events. Engine goroutines call it, in order for each log. Its methods must not block or
@@ -291,36 +291,12 @@ func (a exclusiveLock) setUnlogging(on bool) {
 	a.l.mu.Unlock()
 }
 
-// Background I/O. Package pace has the rates.
+// Space is preallocated in steps that grow with the segment, so that a thousand small logs do not hold gigabytes and a
+// busy log does not allocate for every batch. A large segment's unused space is at most a third of its contents.
 const (
-	// writeBackPiece is how many bytes are written back at once. One piece delays a flush by about 0.25 ms.
-	writeBackPiece = 256 << 10
-	// leastPiece replaces it for a segment whose writes are at least rareWrites apart. A volume with 125 MB/s then spends at
-	// most 1,000 IOPS on the write-back of what it writes twice. It takes a sixth off the p99 at 100 MB/s on 600 partitions.
-	leastPiece = 64 << 10
-	rareWrites = 100 * time.Millisecond
-	// A checkpoint or a seal waits for each piece, which on a busy disk takes about pieceTime. Its pieces therefore hold
-	// at least that much of the load. Otherwise it would fall behind, and become urgent.
-	pieceTime = 8 * time.Millisecond
-	// urgentPiece replaces both while the work is urgent, so that a disk with a high latency reaches its throughput.
-	urgentPiece = 64 * writeBackPiece
-	// syncBytes is the least that the pacer charges for syncing a file or a directory, besides its dirty bytes.
-	syncBytes = writeBackPiece / 8
-	// A checkpoint spreads its syncs over the commit log's room divided by roomDivisor.
-	roomDivisor = 4
-	// pendingPoll is how often a checkpoint that waits for the segment writer checks its progress, and the urgency.
-	pendingPoll = 10 * time.Millisecond
-	// maxPendingWait is how long it waits at most.
-	maxPendingWait = 2 * maxWriteDelay
-
-	// Space is short if less than spareBytes, plus spareSeconds of the current load, is free beyond the reserve.
-	spareBytes         = 256 << 20
-	spareSeconds       = 10
-	spaceCheckInterval = 100 * time.Millisecond
+	minStep = volume.MinAllocation
+	maxStep = 16 << 20
 )
-
-// defaultBurstTime is for how long a local SSD absorbs a burst. At 500 MB/s, that is about when half of the commit log is full.
-const defaultBurstTime = 5 * time.Second
 
 // Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
 const minPlacedPortions, maxPlacedPortions = 16, 512
@@ -350,11 +326,35 @@ const (
 	minWriteBehindBytes = 8 << 20
 )
 
-// Space is preallocated in steps that grow with the segment, so that a thousand small logs do not hold gigabytes and a
-// busy log does not allocate for every batch. A large segment's unused space is at most a third of its contents.
+// defaultBurstTime is for how long a local SSD absorbs a burst. At 500 MB/s, that is about when half of the commit log is full.
+const defaultBurstTime = 5 * time.Second
+
+// Background I/O. Package pace has the rates.
 const (
-	minStep = volume.MinAllocation
-	maxStep = 16 << 20
+	// writeBackPiece is how many bytes are written back at once. One piece delays a flush by about 0.25 ms.
+	writeBackPiece = 256 << 10
+	// leastPiece replaces it for a segment whose writes are at least rareWrites apart. A volume with 125 MB/s then spends at
+	// most 1,000 IOPS on the write-back of what it writes twice. It takes a sixth off the p99 at 100 MB/s on 600 partitions.
+	leastPiece = 64 << 10
+	rareWrites = 100 * time.Millisecond
+	// A checkpoint or a seal waits for each piece, which on a busy disk takes about pieceTime. Its pieces therefore hold
+	// at least that much of the load. Otherwise it would fall behind, and become urgent.
+	pieceTime = 8 * time.Millisecond
+	// urgentPiece replaces both while the work is urgent, so that a disk with a high latency reaches its throughput.
+	urgentPiece = 64 * writeBackPiece
+	// syncBytes is the least that the pacer charges for syncing a file or a directory, besides its dirty bytes.
+	syncBytes = writeBackPiece / 8
+	// A checkpoint spreads its syncs over the commit log's room divided by roomDivisor.
+	roomDivisor = 4
+	// pendingPoll is how often a checkpoint that waits for the segment writer checks its progress, and the urgency.
+	pendingPoll = 10 * time.Millisecond
+	// maxPendingWait is how long it waits at most.
+	maxPendingWait = 2 * maxWriteDelay
+
+	// Space is short if less than spareBytes, plus spareSeconds of the current load, is free beyond the reserve.
+	spareBytes         = 256 << 20
+	spareSeconds       = 10
+	spaceCheckInterval = 100 * time.Millisecond
 )
 
 // checkpointInterval bounds what a restart must replay when little is written.

@@ -82,39 +82,6 @@ func (x *housekeeper) check(now time.Time, elapsed time.Duration) {
 	e.housekeeper.expireProducers(elapsed)
 }
 
-// retentionTrim is a trim that retention calls for.
-type retentionTrim struct {
-	trimOp
-	from   batch.Offset
-	limits exceeded
-}
-
-// exceeded says which retention limits the expired segments exceed.
-type exceeded struct{ time, size bool }
-
-// run trims the log, and logs what that has deleted.
-func (t *retentionTrim) run() error {
-	l := t.log
-	err := t.trimOp.run()
-	if t.done == nil || l.StartOffset() < t.to { // The trim was needless or void, or has failed.
-		return err
-	}
-	o, event := l.opts(), "retention deleted records"
-	if o.Tiered {
-		event = "local retention deleted uploaded records"
-	}
-	var reasons []string
-	if t.limits.time {
-		reasons = append(reasons, fmt.Sprintf("they are older than the retention time of %v", o.RetentionTime))
-	}
-	if t.limits.size {
-		reasons = append(reasons, fmt.Sprintf("the log exceeds the retention size of %d bytes", o.RetentionBytes))
-	}
-	l.e.o.Logger.Info(event, "log", l.name, "first_offset", int64(t.from), "last_offset", int64(t.to-1),
-		"reason", strings.Join(reasons, ", or "))
-	return err
-}
-
 // retention returns the trim that retention calls for. The trim has no effect if the log is truncated or restarted
 // before it runs.
 func (x *segmentList) retention(now time.Time, elapsed time.Duration) *retentionTrim {
@@ -159,10 +126,52 @@ func (x *segmentList) expired(bytes int64, age time.Duration, ceiling batch.Offs
 	return start, limits
 }
 
+// exceeded says which retention limits the expired segments exceed.
+type exceeded struct{ time, size bool }
+
+// retentionTrim is a trim that retention calls for.
+type retentionTrim struct {
+	trimOp
+	from   batch.Offset
+	limits exceeded
+}
+
+// run trims the log, and logs what that has deleted.
+func (t *retentionTrim) run() error {
+	l := t.log
+	err := t.trimOp.run()
+	if t.done == nil || l.StartOffset() < t.to { // The trim was needless or void, or has failed.
+		return err
+	}
+	o, event := l.opts(), "retention deleted records"
+	if o.Tiered {
+		event = "local retention deleted uploaded records"
+	}
+	var reasons []string
+	if t.limits.time {
+		reasons = append(reasons, fmt.Sprintf("they are older than the retention time of %v", o.RetentionTime))
+	}
+	if t.limits.size {
+		reasons = append(reasons, fmt.Sprintf("the log exceeds the retention size of %d bytes", o.RetentionBytes))
+	}
+	l.e.o.Logger.Info(event, "log", l.name, "first_offset", int64(t.from), "last_offset", int64(t.to-1),
+		"reason", strings.Join(reasons, ", or "))
+	return err
+}
+
 // Trim durably advances the log start offset to to, after which lower offsets cannot be read. Segments entirely below
 // it are deleted after the next checkpoint, which follows at once on a full disk. An offset at or below the current
 // start is not an error. Errors: ErrOffsetOutOfRange if to is above the flushed end, ErrFailed, ErrClosed.
 func (l *Log) Trim(to batch.Offset) error { return (&trimOp{log: l, to: to}).run() }
+
+// trimOp is a Trim on its way through the commit log.
+type trimOp struct {
+	log    *Log
+	to     batch.Offset
+	async  bool // a queued trim to this offset is sufficient
+	resets *int // core.State.Resets when to was chosen, so that a Truncate or Restart voids the trim; nil skips the check
+	done   chan struct{}
+}
 
 // run returns when the trim is durable.
 func (t *trimOp) run() error {
@@ -188,15 +197,6 @@ func (t *trimOp) run() error {
 		return nil
 	}
 	return l.segments.rollEmpty(to)
-}
-
-// trimOp is a Trim on its way through the commit log.
-type trimOp struct {
-	log    *Log
-	to     batch.Offset
-	async  bool // a queued trim to this offset is sufficient
-	resets *int // core.State.Resets when to was chosen, so that a Truncate or Restart voids the trim; nil skips the check
-	done   chan struct{}
 }
 
 // send queues the trim like an append. It therefore never follows a Drop, where recovery would take it for an entry of
@@ -247,18 +247,18 @@ func (r replicaControl) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Sto
 // SetCompactAhead implements replicalog.Log.
 func (r replicaControl) SetCompactAhead(on bool) { r.l.replica.compactAhead.Store(on) }
 
-// notUploaded returns a function that reports whether a batch is above the offset that is uploaded now.
-func (l *Log) notUploaded() func(batch.Batch) bool {
-	end := l.capUploaded(math.MaxInt64)
-	return func(b batch.Batch) bool { return b.NextOffset() > end }
-}
-
 // capUploaded limits an offset below which retention or compaction may work.
 func (l *Log) capUploaded(end batch.Offset) batch.Offset {
 	if !l.opts().Tiered {
 		return end
 	}
 	return min(end, batch.Offset(l.replica.uploaded.Load()))
+}
+
+// notUploaded returns a function that reports whether a batch is above the offset that is uploaded now.
+func (l *Log) notUploaded() func(batch.Batch) bool {
+	end := l.capUploaded(math.MaxInt64)
+	return func(b batch.Batch) bool { return b.NextOffset() > end }
 }
 
 // Expired implements replicalog.Log.

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/cold"
 	"github.com/streambus/streambus/engine/internal/compact"
 	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -42,23 +43,6 @@ type cleaners struct {
 
 	mu    lock.Mutex // a leaf
 	queue compact.Queue[*Log]
-}
-
-// cleanerBacklog is the part of a log that waits for compaction. The log's lock guards it.
-type cleanerBacklog struct {
-	bytes int64         // dirty bytes; 0 while no round is due
-	since time.Duration // when a round became due, by Volume.Elapsed
-}
-
-// setBacklog records the dirty bytes of the round that is due, or 0.
-func (x maintenanceLock) setBacklog(bytes int64) {
-	l := x.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.tasks.backlog.bytes == 0 && bytes > 0 {
-		l.tasks.backlog.since = l.e.vol.Elapsed()
-	}
-	l.tasks.backlog.bytes = bytes
 }
 
 func (c *cleaners) add(l *Log, class compact.Class) {
@@ -97,6 +81,21 @@ func (x *pendingTasks) clean(c *compaction) {
 	now.reportCompaction(now.compact(c))
 }
 
+// reportCompaction handles the result of a compaction.
+func (c maintenanceLock) reportCompaction(err error) {
+	l := c.l
+	switch {
+	case disk.SyncFailed(err):
+		_ = l.e.vol.Fail(fmt.Errorf("compaction of %s: %w", l.name, err))
+	case err == nil, errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted), l.locks.closed():
+	case errors.Is(err, ErrCorrupt), errors.Is(err, segment.ErrCorrupt), errors.Is(err, ErrClosed):
+		l.e.o.Logger.Warn("compaction stopped", "log", l.name, "err", err)
+	default:
+		// after a transient error, the next retention check retries
+		_ = l.e.vol.Classify(fmt.Errorf("compaction of %s: %w", l.name, err))
+	}
+}
+
 // compaction is the memory of one round, which is released with it. Package logdir describes how compacted files replace
 // the originals.
 type compaction struct {
@@ -104,43 +103,6 @@ type compaction struct {
 	cleaner  *compact.Cleaner
 	buf      []byte
 	out      []byte
-}
-
-// plannedRound is a round of compaction. It holds a reference to each segment of list.
-type plannedRound struct {
-	compact.Plan
-	list  []*logSegment
-	segs  []compact.Segment
-	nowMs int64 // by SteadyTime
-	lagMs int64 // how far that is behind LatestTime; new delete horizons add it
-}
-
-// planRound returns the round that is due, or nil, and updates the backlog. The caller must release the round's list.
-func (x maintenanceLock) planRound() (*plannedRound, error) {
-	l, o := x.l, x.l.opts()
-	if !o.Compact || l.locks.closed() {
-		x.setBacklog(0)
-		return nil, nil
-	}
-	steady := l.e.vol.SteadyTime()
-	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
-	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(),
-		MaxLagMs: o.MaxCompactionLag.Milliseconds()}
-	cleaned, stable := x.bounds()
-	if o.MaxCompactionLag > 0 {
-		if err := readOldestTimes(list, segs, cleaned); err != nil {
-			release(list)
-			return nil, err
-		}
-	}
-	plan, due := compact.Choose(segs, cleaned, stable, policy, steady.UnixMilli())
-	if !due {
-		release(list)
-		x.setBacklog(0)
-		return nil, nil
-	}
-	x.setBacklog(plan.DirtyBytes)
-	return &plannedRound{plan, list, segs, steady.UnixMilli(), max(l.e.vol.LatestTime().Sub(steady).Milliseconds(), 0)}, nil
 }
 
 // compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
@@ -207,6 +169,43 @@ func (x maintenanceLock) compact(c *compaction) error {
 	return nil
 }
 
+// plannedRound is a round of compaction. It holds a reference to each segment of list.
+type plannedRound struct {
+	compact.Plan
+	list  []*logSegment
+	segs  []compact.Segment
+	nowMs int64 // by SteadyTime
+	lagMs int64 // how far that is behind LatestTime; new delete horizons add it
+}
+
+// planRound returns the round that is due, or nil, and updates the backlog. The caller must release the round's list.
+func (x maintenanceLock) planRound() (*plannedRound, error) {
+	l, o := x.l, x.l.opts()
+	if !o.Compact || l.locks.closed() {
+		x.setBacklog(0)
+		return nil, nil
+	}
+	steady := l.e.vol.SteadyTime()
+	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
+	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(),
+		MaxLagMs: o.MaxCompactionLag.Milliseconds()}
+	cleaned, stable := x.bounds()
+	if o.MaxCompactionLag > 0 {
+		if err := readOldestTimes(list, segs, cleaned); err != nil {
+			release(list)
+			return nil, err
+		}
+	}
+	plan, due := compact.Choose(segs, cleaned, stable, policy, steady.UnixMilli())
+	if !due {
+		release(list)
+		x.setBacklog(0)
+		return nil, nil
+	}
+	x.setBacklog(plan.DirtyBytes)
+	return &plannedRound{plan, list, segs, steady.UnixMilli(), max(l.e.vol.LatestTime().Sub(steady).Milliseconds(), 0)}, nil
+}
+
 // cleanable acquires and returns the segments, with their descriptions for package compact. Unsealed segments count as
 // active, and so does the one that checkpoints refer to. That is the last nonempty one, unless it is sealed.
 // Then the checkpoint that begins a round refers to its successor.
@@ -241,6 +240,19 @@ func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list [
 	return list, segs
 }
 
+// bounds returns where the last compaction ended, and the first offset that is uncommitted, in an open transaction or
+// not uploaded.
+func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	stable = l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core)))
+	if !l.replica.compactAhead.Load() {
+		stable = l.capUploaded(stable)
+	}
+	return l.ckpt.cleaned, stable
+}
+
 // readOldestTimes sets OldestMs of each dirty segment from its first batch. cleanable fills in only the newest time,
 // which needs no I/O.
 func readOldestTimes(list []*logSegment, segs []compact.Segment, cleaned batch.Offset) error {
@@ -259,17 +271,35 @@ func readOldestTimes(list []*logSegment, segs []compact.Segment, cleaned batch.O
 	return nil
 }
 
-// bounds returns where the last compaction ended, and the first offset that is uncommitted, in an open transaction or
-// not uploaded.
-func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
+// cleanerBacklog is the part of a log that waits for compaction. The log's lock guards it.
+type cleanerBacklog struct {
+	bytes int64         // dirty bytes; 0 while no round is due
+	since time.Duration // when a round became due, by Volume.Elapsed
+}
+
+// setBacklog records the dirty bytes of the round that is due, or 0.
+func (x maintenanceLock) setBacklog(bytes int64) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	stable = l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core)))
-	if !l.replica.compactAhead.Load() {
-		stable = l.capUploaded(stable)
+	if l.tasks.backlog.bytes == 0 && bytes > 0 {
+		l.tasks.backlog.since = l.e.vol.Elapsed()
 	}
-	return l.ckpt.cleaned, stable
+	l.tasks.backlog.bytes = bytes
+}
+
+func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Producers.Needs(id, last, l.replica.ceiling(&l.core))
+}
+
+func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
+	x.l.mu.Lock()
+	defer x.l.mu.Unlock()
+	_, known := x.l.state.Producers.Epoch(id)
+	return known
 }
 
 // aborted returns a function that reports whether a transactional batch was aborted.
@@ -287,20 +317,6 @@ func (x maintenanceLock) abortedEntries() (all [][]txn.Aborted) {
 		}
 	}
 	return all
-}
-
-func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) bool {
-	l := x.l
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.state.Producers.Needs(id, last, l.replica.ceiling(&l.core))
-}
-
-func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
-	x.l.mu.Lock()
-	defer x.l.mu.Unlock()
-	_, known := x.l.state.Producers.Epoch(id)
-	return known
 }
 
 // keepsDeletes returns a function that reports whether another copy may still need a batch's tombstones or marker. It
@@ -332,73 +348,6 @@ func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact
 		}
 	}
 	return nil
-}
-
-// checkCorrupt quarantines the segment if err reports an invalid batch that its checksums did not reveal.
-func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
-	if !errors.Is(err, ErrCorrupt) && (errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt)) {
-		p.quarantineAll(err)
-		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, x.l.name)
-	}
-	return err
-}
-
-// scanAhead is how many bytes of a segment are read at once.
-const scanAhead = 1 << 20
-
-// batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
-// the call.
-func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
-	size := p.seg.Size()              // constant, since the segment is sealed
-	in := p.scan(p.sums(), cold.Keep) // a round reads twice
-	defer in.close()
-	for pos, need := int64(0), int64(0); pos < size; {
-		if need > size-pos {
-			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
-		}
-		n := min(max(scanAhead, need), size-pos)
-		if err := limit(int(n)); err != nil {
-			return err
-		}
-		var err error
-		if c.buf, err = in.appendTo(c.buf[:0], pos, pos+n); err != nil {
-			p.quarantineError(err)
-			return asCorrupt(err)
-		}
-		used, more, err := eachBatch(c.buf, f)
-		if err != nil || !more {
-			return err
-		}
-		need = batch.HeaderSize
-		if pos += used; int64(len(c.buf))-used >= batch.HeaderSize {
-			if need, err = batch.SizeOf(c.buf[used:]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// eachBatch calls f with the complete batches at the start of buf, and returns their total size.
-func eachBatch(buf []byte, f func(batch.Batch) (bool, error)) (used int64, more bool, err error) {
-	for int64(len(buf))-used >= batch.HeaderSize {
-		size, err := batch.SizeOf(buf[used:])
-		if err != nil {
-			return used, false, err
-		}
-		if size > int64(len(buf))-used {
-			break
-		}
-		b, err := batch.First(buf[used : used+size])
-		if err != nil {
-			return used, false, err
-		}
-		if more, err := f(b); err != nil || !more {
-			return used, false, err
-		}
-		used += size
-	}
-	return used, true, nil
 }
 
 // cleanGroup compacts a group of adjacent segments into one.
@@ -571,4 +520,71 @@ func (t segmentListLock) replace(group []*logSegment, p *logSegment) error {
 		l.ckpt.retire(old.seg)
 	}
 	return group[0].seg.Release() // the swap took its name, so the file disappears with the last reader
+}
+
+// scanAhead is how many bytes of a segment are read at once.
+const scanAhead = 1 << 20
+
+// batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
+// the call.
+func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
+	size := p.seg.Size()              // constant, since the segment is sealed
+	in := p.scan(p.sums(), cold.Keep) // a round reads twice
+	defer in.close()
+	for pos, need := int64(0), int64(0); pos < size; {
+		if need > size-pos {
+			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
+		}
+		n := min(max(scanAhead, need), size-pos)
+		if err := limit(int(n)); err != nil {
+			return err
+		}
+		var err error
+		if c.buf, err = in.appendTo(c.buf[:0], pos, pos+n); err != nil {
+			p.quarantineError(err)
+			return asCorrupt(err)
+		}
+		used, more, err := eachBatch(c.buf, f)
+		if err != nil || !more {
+			return err
+		}
+		need = batch.HeaderSize
+		if pos += used; int64(len(c.buf))-used >= batch.HeaderSize {
+			if need, err = batch.SizeOf(c.buf[used:]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachBatch calls f with the complete batches at the start of buf, and returns their total size.
+func eachBatch(buf []byte, f func(batch.Batch) (bool, error)) (used int64, more bool, err error) {
+	for int64(len(buf))-used >= batch.HeaderSize {
+		size, err := batch.SizeOf(buf[used:])
+		if err != nil {
+			return used, false, err
+		}
+		if size > int64(len(buf))-used {
+			break
+		}
+		b, err := batch.First(buf[used : used+size])
+		if err != nil {
+			return used, false, err
+		}
+		if more, err := f(b); err != nil || !more {
+			return used, false, err
+		}
+		used += size
+	}
+	return used, true, nil
+}
+
+// checkCorrupt quarantines the segment if err reports an invalid batch that its checksums did not reveal.
+func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
+	if !errors.Is(err, ErrCorrupt) && (errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt)) {
+		p.quarantineAll(err)
+		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, x.l.name)
+	}
+	return err
 }

@@ -12,61 +12,6 @@ import (
 	"github.com/streambus/streambus/engine/timing"
 )
 
-// counters holds the values for Stats that no other component tracks.
-type counters struct {
-	checkpoints, lastCheckpoint        atomic.Int64 // lastCheckpoint is in Unix nanoseconds, or 0
-	compactions, cleanedIn, cleanedOut atomic.Int64
-	recordsCleaned, scrubs, scrubbed   atomic.Int64
-	buffered, direct                   atomic.Int64 // bytes
-	placedFrom                         atomic.Int64 // the threshold of the last group
-	cachedReads, fileReads             atomic.Int64
-	openSegments                       atomic.Int64
-	full, scarce                       atomic.Int64
-	corrupt                            atomic.Int64 // corrupt ranges at the last retention check, plus those found since
-	repaired                           atomic.Int64
-}
-
-// countRefusal counts an append that was rejected because a resource is exhausted.
-func (c *counters) countRefusal(err error) {
-	switch {
-	case errors.Is(err, ErrFull):
-		c.full.Add(1)
-	case errors.Is(err, ErrResourceExhausted):
-		c.scarce.Add(1)
-	}
-}
-
-// Committed holds one committer's totals since Open, and its queue size.
-type Committed struct {
-	Groups, Batches, Bytes uint64
-	// time to write and sync a group; for an unlogged group, to write it to the page cache
-	Flush       timing.Snapshot
-	QueuedBytes int64
-	Busy        time.Duration // time to flush and publish all groups, one at a time
-}
-
-func committed(c commit.Counts) Committed {
-	return Committed{Groups: c.Groups, Batches: c.Entries, Bytes: c.Bytes, Flush: c.Flush, QueuedBytes: c.Queued, Busy: c.Busy}
-}
-
-// Background holds the totals of one kind of background I/O since Open.
-type Background struct {
-	Task        string
-	Bytes       int64
-	UrgentBytes int64         // of Bytes: not paced, because a resource was short or a caller waited
-	Delayed     time.Duration // how long the pacer made it wait
-}
-
-// Decisions holds what the adaptive rules of the write path have decided.
-type Decisions struct {
-	GroupLimitBytes int64  // the size of a full group commit
-	CommitFileBytes int64  // the size of the smallest commit-log file
-	WriteOnceBytes  int64  // the smallest portion that the last group would have placed
-	DelayedGroups   uint64 // group commits that waited for more batches, since Open
-	WriteTwiceLimit int64  // the load in bytes per second that the disk can write twice; 0: none is known
-	LinkedSyncs     bool   // each direct write is followed by its own sync; otherwise a group's syncs start together
-}
-
 // Stats holds counters since Open, which only grow, and current sizes.
 type Stats struct {
 	Logged, Unlogged Committed // Fsync logs; the others
@@ -113,14 +58,35 @@ type Stats struct {
 	Failed                     bool          // E4
 }
 
-// Flushing returns how long the oldest disk operation that appends wait for has been running, or 0. It does no I/O.
-func (e *Engine) Flushing() time.Duration { return max(e.committer.Busy(), e.allocWaits.Oldest()) }
+// Committed holds one committer's totals since Open, and its queue size.
+type Committed struct {
+	Groups, Batches, Bytes uint64
+	// time to write and sync a group; for an unlogged group, to write it to the page cache
+	Flush       timing.Snapshot
+	QueuedBytes int64
+	Busy        time.Duration // time to flush and publish all groups, one at a time
+}
 
-// Commits returns Stats.Logged.Flush, and the bytes of both committers. Unlike Stats, it is cheap and never waits for a log
-// or the disk.
-func (e *Engine) Commits() (flushes timing.Snapshot, bytes uint64) {
-	logged := e.committer.Counts()
-	return logged.Flush, logged.Bytes + e.unlogged.Counts().Bytes
+func committed(c commit.Counts) Committed {
+	return Committed{Groups: c.Groups, Batches: c.Entries, Bytes: c.Bytes, Flush: c.Flush, QueuedBytes: c.Queued, Busy: c.Busy}
+}
+
+// Decisions holds what the adaptive rules of the write path have decided.
+type Decisions struct {
+	GroupLimitBytes int64  // the size of a full group commit
+	CommitFileBytes int64  // the size of the smallest commit-log file
+	WriteOnceBytes  int64  // the smallest portion that the last group would have placed
+	DelayedGroups   uint64 // group commits that waited for more batches, since Open
+	WriteTwiceLimit int64  // the load in bytes per second that the disk can write twice; 0: none is known
+	LinkedSyncs     bool   // each direct write is followed by its own sync; otherwise a group's syncs start together
+}
+
+// Background holds the totals of one kind of background I/O since Open.
+type Background struct {
+	Task        string
+	Bytes       int64
+	UrgentBytes int64         // of Bytes: not paced, because a resource was short or a caller waited
+	Delayed     time.Duration // how long the pacer made it wait
 }
 
 // Stats returns current statistics, at the cost of a lock for each log and one system call. Any goroutine may call it,
@@ -190,6 +156,16 @@ func (x *segmentList) count(s *Stats) {
 	}
 }
 
+// Flushing returns how long the oldest disk operation that appends wait for has been running, or 0. It does no I/O.
+func (e *Engine) Flushing() time.Duration { return max(e.committer.Busy(), e.allocWaits.Oldest()) }
+
+// Commits returns Stats.Logged.Flush, and the bytes of both committers. Unlike Stats, it is cheap and never waits for a log
+// or the disk.
+func (e *Engine) Commits() (flushes timing.Snapshot, bytes uint64) {
+	logged := e.committer.Counts()
+	return logged.Flush, logged.Bytes + e.unlogged.Counts().Bytes
+}
+
 // Opened returns the number of open logs and the number of all logs.
 func (e *Engine) Opened() (open, exist int) {
 	e.catalog.mu.Lock()
@@ -211,5 +187,29 @@ func (x *housekeeper) recountCorruption() {
 	}
 	if e.count.corrupt.CompareAndSwap(was, int64(s.Damaged)) && was > 0 && s.Damaged == 0 {
 		e.o.Logger.Info("no corrupt records remain", "dir", e.o.Dir)
+	}
+}
+
+// counters holds the values for Stats that no other component tracks.
+type counters struct {
+	checkpoints, lastCheckpoint        atomic.Int64 // lastCheckpoint is in Unix nanoseconds, or 0
+	compactions, cleanedIn, cleanedOut atomic.Int64
+	recordsCleaned, scrubs, scrubbed   atomic.Int64
+	buffered, direct                   atomic.Int64 // bytes
+	placedFrom                         atomic.Int64 // the threshold of the last group
+	cachedReads, fileReads             atomic.Int64
+	openSegments                       atomic.Int64
+	full, scarce                       atomic.Int64
+	corrupt                            atomic.Int64 // corrupt ranges at the last retention check, plus those found since
+	repaired                           atomic.Int64
+}
+
+// countRefusal counts an append that was rejected because a resource is exhausted.
+func (c *counters) countRefusal(err error) {
+	switch {
+	case errors.Is(err, ErrFull):
+		c.full.Add(1)
+	case errors.Is(err, ErrResourceExhausted):
+		c.scarce.Add(1)
 	}
 }
