@@ -10,19 +10,30 @@ import (
 	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
-// catalog is the set of logs. Lock order: catalog.mu before Log.mu.
+// catalog is the set of all logs in the data directory, open or not. Recovery fills it, OpenLog (log_open.go) and Drop
+// (log_drop.go) change it, and each checkpoint records it.
 type catalog struct {
-	mu      lock.Mutex
-	logs    map[string]*Log            // open logs, by name
-	known   map[uint64]commit.LogState // all logs; for an open log only ID and Name are current
-	ids     map[string]uint64          // of known, by name
-	corrupt map[uint64]error           // logs that recovery found corrupt
-	orphans map[string]bool            // directories that belong to no log
+	// mu guards all fields. It is taken before Log.mu.
+	mu lock.Mutex
+
+	// logs holds the open logs, by name.
+	logs map[string]*Log
+	// known holds the state of every log, by ID. For an open log, only ID and Name are current.
+	known map[uint64]commit.LogState
+	// ids maps the name of each log in known to its ID.
+	ids map[string]uint64
+	// corrupt holds the error of each log that recovery found corrupt, by ID.
+	corrupt map[uint64]error
+	// orphans holds the names of the directories that belong to no log.
+	orphans map[string]bool
+	// drops holds the logs that are being dropped, by ID.
+	drops map[uint64]*drop
+	// nextLog is the ID of the next new log.
 	nextLog uint64
-	drops   map[uint64]*drop // being removed
 	closed  bool
 }
 
+// newCatalog returns the catalog of the logs that remain once a recovery plan is applied.
 func newCatalog(p *recovery.Plan) *catalog {
 	c := &catalog{
 		logs: map[string]*Log{}, known: map[uint64]commit.LogState{}, ids: map[string]uint64{}, corrupt: map[uint64]error{},
@@ -32,7 +43,8 @@ func newCatalog(p *recovery.Plan) *catalog {
 		if l.Verdict == recovery.Remove {
 			continue
 		}
-		c.known[l.State.ID], c.ids[l.State.Name] = l.State, l.State.ID
+		c.known[l.State.ID] = l.State
+		c.ids[l.State.Name] = l.State.ID
 		if l.Err != nil {
 			c.corrupt[l.State.ID] = l.Err
 		}
@@ -43,8 +55,9 @@ func newCatalog(p *recovery.Plan) *catalog {
 	return c
 }
 
-// lookUp finds a log that is about to be opened. earlier means that it existed in an earlier run, and may have lost its
-// name along with its directory.
+// lookUp finds a log that is about to be opened, and fails if that is open already or corrupt. If earlier is true, the
+// caller knows that the log existed in an earlier run. An unknown name then goes to a log that has lost its own, and
+// adopted reports that.
 func (c *catalog) lookUp(name string, earlier bool) (s commit.LogState, exists, adopted bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,7 +67,9 @@ func (c *catalog) lookUp(name string, earlier bool) (s commit.LogState, exists, 
 	if c.logs[name] != nil {
 		return s, false, false, fmt.Errorf("log %s is already open", name)
 	}
-	if s, exists = c.find(name); !exists && earlier {
+
+	s, exists = c.find(name)
+	if !exists && earlier {
 		s, exists = c.adopt(name)
 		adopted = exists
 	}
@@ -79,7 +94,8 @@ func (c *catalog) adopt(name string) (s commit.LogState, found bool) {
 	for id, s := range c.known {
 		if s.Name == "" {
 			s.Name = name
-			c.known[id], c.ids[name] = s, id
+			c.known[id] = s
+			c.ids[name] = id
 			return s, true
 		}
 	}
@@ -94,10 +110,11 @@ func (c *catalog) newID() uint64 {
 	return c.nextLog - 1
 }
 
-// put records that a log exists, with its state while it is not open.
+// put records that a log exists. Checkpoints record s as its state while it is not open.
 func (c *catalog) put(s commit.LogState) {
 	c.mu.Lock()
-	c.known[s.ID], c.ids[s.Name] = s, s.ID
+	c.known[s.ID] = s
+	c.ids[s.Name] = s.ID
 	c.mu.Unlock()
 }
 
@@ -107,7 +124,8 @@ func (c *catalog) names() []string {
 	defer c.mu.Unlock()
 	out := make([]string, 0, len(c.known))
 	for _, s := range c.known {
-		if s.Name != "" { // otherwise the name was lost with the directory (adopt)
+		// A log whose name was lost with its directory has none until adopt assigns one.
+		if s.Name != "" {
 			out = append(out, s.Name)
 		}
 	}
@@ -128,9 +146,13 @@ func (c *catalog) capture(p *commit.Checkpoint, clean bool) (work []checkpointWo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p.NextLog = c.nextLog
+
+	// The checkpoint may omit a dropped log whose directory still exists. Replay must then reach the log's Drop entry, so
+	// that recovery removes the directory.
 	for _, d := range c.drops {
-		p.LSN = min(p.LSN, d.at)
+		p.LSN = min(p.LSN, d.replayFrom)
 	}
+
 	snapshots := snapshotBudget{all: clean}
 	for id, s := range c.known {
 		if l := c.logs[s.Name]; l != nil && l.id == id {
@@ -157,7 +179,8 @@ func (c *catalog) captureLog(l *Log) (s commit.LogState, work checkpointWork, ok
 // close rejects new logs and returns the open ones. first is false on later calls.
 func (c *catalog) close() (logs []*Log, first bool) {
 	c.mu.Lock()
-	first, c.closed = !c.closed, true
+	first = !c.closed
+	c.closed = true
 	c.mu.Unlock()
 	return c.open(), first
 }

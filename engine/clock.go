@@ -6,7 +6,8 @@ import (
 	"github.com/streambus/streambus/internal/steady"
 )
 
-// Clock dates what the engine's user writes, and tells its age.
+// Clock gives the engine's users the time that the engine itself uses, which withstands jumps of the wall clock. Stamp dates
+// what they write, and Age decides what they delete. The package comment explains the rules under "Time".
 type Clock struct{ e *Engine }
 
 // Clock returns the engine's clock.
@@ -18,8 +19,8 @@ func (c Clock) Wall() time.Time { return c.e.o.Now() }
 // Stamp returns the wall clock, or the time of the cluster's majority if that differs by more than Options.MaxClockJump.
 func (c Clock) Stamp() time.Time { return c.e.vol.Stamp() }
 
-// Age returns the age of a timestamp by SteadyTime. What was stamped while the clock was behind does not age when that is
-// corrected.
+// Age returns the age of a timestamp by SteadyTime. If the timestamp was taken while the clock was behind, correcting the
+// clock does not make it older.
 func (c Clock) Age(stamp time.Time) time.Duration {
 	return c.e.vol.SteadyTime().Sub(c.e.vol.Redate(stamp))
 }
@@ -43,10 +44,10 @@ func (e engineControl) ObserveClocks(others []steady.Peer, brokers int) steady.O
 // MajorityTime implements enginectl.Engine.
 func (e engineControl) MajorityTime() time.Time { return e.vol.MajorityTime() }
 
-// LimitTime says that it is no later than limit now, whatever the wall clock says. The limit advances with the monotonic
-// clock, and bounds SteadyTime and the age of producers. The zero time lifts it.
+// LimitTime tells the engine that the current time is no later than limit, whatever the wall clock says. The limit advances
+// with the monotonic clock, and bounds SteadyTime and the age of producers. The zero time lifts it.
 func (e *Engine) LimitTime(limit time.Time) { e.vol.LimitTime(limit) }
 
-// ConfirmTime says that it is no earlier than reached, by the word of other machines or an operator. A forward jump
-// is accepted at once up to that time.
+// ConfirmTime tells the engine that other machines or an operator have confirmed that the current time is no earlier than
+// reached. The engine accepts a forward jump at once up to that time.
 func (e *Engine) ConfirmTime(reached time.Time) { e.vol.ConfirmTime(reached) }

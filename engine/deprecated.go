@@ -10,6 +10,9 @@ import (
 	"github.com/streambus/streambus/engine/enginectl"
 )
 
+// These names were released, and keep working although the engine no longer uses them. Most forward to their successors. New
+// code needs none of them.
+
 // ErrScarce is the former name of ErrResourceExhausted.
 //
 // Deprecated: use ErrResourceExhausted.
@@ -87,9 +90,9 @@ func (l *Log) Damage() []Corruption { return l.Corruptions() }
 // Deprecated: use Truncate.
 func (l *Log) Cut(to batch.Offset) error { return l.Truncate(to) }
 
-// SetAside is RemoveLog with a Removal that it infers. Only an operator deletes the files, unless the log is open and stale
-// (Replica.MarkStale). They then stay until Replica.ConfirmVerified or Drop. If the next log becomes stale before it has caught
-// up, it is deleted, and the first copy stays.
+// SetAside drops a log, moves its files to set-aside/, and returns their directory. Normally they stay there until an operator
+// deletes them. If the log is open and stale (Replica.MarkStale), they stay only until Replica.ConfirmVerified or Drop. If its
+// replacement becomes stale too before it has caught up, SetAside deletes the replacement, and keeps the first copy.
 //
 // Deprecated: the broker, its only user, now calls Engine.Control.
 func (e *Engine) SetAside(name string) (kept string, err error) {
@@ -130,7 +133,7 @@ func (e *Engine) LatestTime() time.Time { return e.vol.LatestTime() }
 // Deprecated: use Clock.Stamp.
 func (e *Engine) LimitedTime() time.Time { return e.vol.LimitedTime() }
 
-// Lend is Loan without its limit on the memory that the kernel holds.
+// Lend is Loan, but ends the loan at once. Nothing then limits the memory that the kernel holds.
 //
 // Deprecated: use Loan.
 func (s Span) Lend() bool {

@@ -12,11 +12,15 @@ import (
 // Work that takes too long for the log's mutex holds an operation lock (internal/core), represented by a value of type
 // segmentListLock, maintenanceLock, writeBehindLock or exclusiveLock. Waiters block on Log.changed and hold no mutex, so
 // tests can simulate a slow disk with testing/synctest.
+//
+// opLocks has the operations that all these locks share. The maintenance lock follows, and then the exclusive lock, which
+// interrupts it. The other two are beside their users, in write_roll.go and write_behind.go.
 
 // opLocks acquires and releases a log's operation locks. Their state is in Log.core.
 type opLocks struct {
 	l *Log
-	// closed while the exclusive lock is requested or held, and once the log is closed; guarded by the log's lock
+	// interrupted is closed while the exclusive lock is requested or held, and when the log stops. The log's mutex guards
+	// the field, because endExclusive replaces the channel.
 	interrupted chan struct{}
 }
 
@@ -49,6 +53,8 @@ func (x *opLocks) tryLock(locks core.Locks, wanted task) bool {
 	return false
 }
 
+// unlock releases the given locks, and catches up on the work that they have held off: it removes trimmed segments from
+// the list, and requests the tasks that found a lock held.
 func (x *opLocks) unlock(locks core.Locks) {
 	l := x.l
 	l.mu.Lock()
@@ -64,6 +70,7 @@ func (x *opLocks) unlock(locks core.Locks) {
 	l.changed.Broadcast()
 }
 
+// closed reports whether the log is closed. It is the cancel condition of a Volume.Retry on the log's files.
 func (x *opLocks) closed() bool {
 	l := x.l
 	l.mu.Lock()
@@ -102,16 +109,21 @@ func (c maintenanceLock) limiter(t pace.Task) func(n int) error {
 	l := c.l
 	return func(n int) error {
 		l.mu.Lock()
-		closed, asked := l.core.Closed(), l.locks.interrupted
+		closed, interrupted := l.core.Closed(), l.locks.interrupted
 		l.mu.Unlock()
-		switch {
-		case closed:
+		if closed {
 			return fmt.Errorf("%w: %s", ErrClosed, l.name)
-		case l.e.Err() == nil && l.e.pacer.Wait(t, int64(n), asked):
-			return nil
 		}
+		if l.e.Err() == nil {
+			granted := l.e.pacer.Wait(t, int64(n), interrupted)
+			if granted {
+				return nil
+			}
+		}
+
+		// The work must end. Tell the caller whether it will resume.
 		select {
-		case <-asked:
+		case <-interrupted:
 			return errInterrupted
 		default:
 			return fault.ErrStopped
@@ -149,6 +161,7 @@ func (x *opLocks) lockExclusive() (exclusiveLock, error) {
 	a := exclusiveLock{segmentListLock{l}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.core.RequestExclusive()
 	x.interrupt()
 	for !l.core.TryExclusive() {
@@ -158,6 +171,8 @@ func (x *opLocks) lockExclusive() (exclusiveLock, error) {
 		}
 		l.changed.Wait()
 	}
+
+	// Appends are paused now, but earlier batches and trims may still be on their way through a committer.
 	for !l.core.Idle() && l.e.Err() == nil {
 		l.changed.Wait()
 	}
@@ -185,13 +200,14 @@ func (x *opLocks) endExclusive() {
 	}
 }
 
-// revoke waits for all work in a stopped log's directory to end, and prevents more. Work by path name could otherwise
-// affect a new log of the same name.
-func (x *opLocks) revoke() {
+// lockForDrop takes the exclusive lock and the snapshot lock of a stopped log, and never releases them. It thus waits for
+// all work in the log's directory, and prevents more. Work by path name could otherwise affect a new log of the same name.
+func (x *opLocks) lockForDrop() {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.core.RequestExclusive(); !l.core.TryExclusive(); {
+	l.core.RequestExclusive()
+	for !l.core.TryExclusive() {
 		l.changed.Wait()
 	}
 	for !l.core.TryLock(core.SnapshotLock) {
@@ -205,7 +221,8 @@ func (x *opLocks) revoke() {
 func (x *opLocks) interrupt() {
 	if !x.isInterrupted() {
 		close(x.interrupted)
-		x.l.changed.Broadcast() // it may be waiting for the segment-list lock
+		// The holder may be waiting for the segment-list lock, and not on the channel.
+		x.l.changed.Broadcast()
 	}
 }
 

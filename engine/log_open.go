@@ -16,21 +16,25 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
+// Engine.OpenLog runs an opener, which finds the log in the catalog or creates it, and publishes it once it is loaded. A
+// loader opens the segments, and rebuilds the state of the log's producers, transactions and leader epochs from them.
+
 // opener is an OpenLog in progress. It holds the lock on the log's name.
 type opener struct {
 	e    *Engine
 	name string
 	o    LogOptions
-	s    commit.LogState // from the catalog
+	s    commit.LogState // the log's entry in the catalog
 }
 
+// run opens the log.
 func (x *opener) run() (*Log, error) {
 	l, err := x.loadOrCreate()
 	if err != nil {
 		return nil, err
 	}
 	if x.o.Durability != Fsync && !x.s.Unlogged {
-		if err := x.unlog(); err != nil {
+		if err := x.markUnlogged(); err != nil {
 			return nil, errors.Join(err, l.close())
 		}
 	}
@@ -46,22 +50,24 @@ func (x *opener) loadOrCreate() (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := x.e.checkSegmentLimit(x.o.Reserve); err != nil { // before any I/O, because callers retry
+
+	// Check the limits before any I/O. Callers retry after a refusal, so a refusal must be cheap.
+	if err := x.e.checkSegmentLimit(x.o.Reserve); err != nil {
 		return nil, x.e.vol.ClassifyOpen(err)
 	}
 	if !exists {
 		if err := x.e.checkNewLogLimit(x.o.Reserve); err != nil {
 			return nil, x.e.vol.ClassifyOpen(err)
 		}
-		if err = x.e.CheckNameAvailable(x.name); err == nil {
-			err = x.create()
-		} else {
-			err = fmt.Errorf("%w: %w", ErrCorrupt, err) // a log was expected there
+		// A directory that has the log's name but does not hold the log counts as corruption.
+		if err := x.e.CheckNameAvailable(x.name); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		if err != nil {
+		if err := x.create(); err != nil {
 			return nil, err
 		}
 	}
+
 	l := newLog(x.e, x.s, x.o)
 	load := loader{l: l, s: x.s}
 	if exists {
@@ -69,14 +75,17 @@ func (x *opener) loadOrCreate() (*Log, error) {
 	} else {
 		err = x.e.names.WithDiskSlot(load.loadNew)
 	}
+	// Unreadable bytes make this log corrupt, and do not fail the disk (E7).
 	if exists && disk.IsUnreadable(err) && !disk.SyncFailed(err) && !errors.Is(err, ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
 	}
-	// new producers age from now, whatever their record timestamps
+
+	// Set the producer clock, so that new producers age from now, whatever their record timestamps.
 	l.state.Producers.SetTime(x.e.producers.setClock(x.e.vol.Elapsed()))
+	// The high watermark comes first, because loadErased needs it to replace a lost record of what compaction has removed.
 	x.e.watermarks.restore(l)
 	if err := x.e.names.WithDiskSlot(func() error { return l.loadErased(exists) }); err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
@@ -84,18 +93,21 @@ func (x *opener) loadOrCreate() (*Log, error) {
 	return l, nil
 }
 
+// lookUp sets x.s to the log's entry in the catalog, if it has one.
 func (x *opener) lookUp() (exists bool, err error) {
 	if err := x.e.Err(); err != nil {
 		return false, err
 	}
-	if err := x.e.drops.vacate(x.name); err != nil {
+	if err := x.e.drops.freeName(x.name); err != nil {
 		return false, err
 	}
+
 	var adopted bool
 	x.s, exists, adopted, err = x.e.catalog.lookUp(x.name, x.o.Earlier)
 	if adopted {
+		// The log has no directory, so only a checkpoint can record its name.
 		x.e.checkpoints.due.Store(true)
-		x.e.checkpoints.request() // to record the name
+		x.e.checkpoints.request()
 	}
 	return exists, err
 }
@@ -110,7 +122,8 @@ func (x *opener) create() error {
 	if err := x.makeDir(); err != nil {
 		return err
 	}
-	e.catalog.put(x.s) // even if opening it fails now
+	// The directory is durable, so the log exists from now on, even if loading it fails.
+	e.catalog.put(x.s)
 	return nil
 }
 
@@ -118,40 +131,55 @@ func (x *opener) create() error {
 func (x *opener) makeDir() error {
 	e, s := x.e, x.s
 	tmp, to := logdir.New(e.o.FS, e.o.Dir, s.ID), path.Join(e.o.Dir, s.Name)
+
+	// After a crash, the next Open deletes a directory that still has the temporary name.
 	err := e.names.WithDiskSlot(func() error {
-		if err := tmp.Delete(); err != nil { // left by an earlier attempt that ran out of a resource
+		// An earlier attempt that ran out of a resource may have left files.
+		if err := tmp.Delete(); err != nil {
 			return err
 		}
 		return tmp.Make(s.ID, s.End)
 	})
+
+	// An empty directory may occupy the name, as a crash at the end of a drop can leave it. Any other has appeared since
+	// recovery listed the orphans. That is no disk error, so it must not fail the volume.
 	if err == nil {
 		err = e.o.FS.Rename(tmp.Path, to)
-		if errors.Is(err, fs.ErrExist) && logdir.In(e.o.FS, e.o.Dir, s.Name).Vacate() {
-			err = e.o.FS.Rename(tmp.Path, to)
+		if errors.Is(err, fs.ErrExist) {
+			removed := logdir.In(e.o.FS, e.o.Dir, s.Name).Vacate()
+			if removed {
+				err = e.o.FS.Rename(tmp.Path, to)
+			}
 		}
-		if errors.Is(err, fs.ErrExist) { // created since the start; the disk is healthy
+		if errors.Is(err, fs.ErrExist) {
 			_ = tmp.Delete()
 			return fmt.Errorf("%w: %w", ErrCorrupt, orphanError(to))
 		}
 	}
+
+	// If the rename cannot be made durable, undo it. The catalog will not know the directory, which would block the name
+	// for another attempt.
 	if err == nil {
-		if err = e.syncDataDir(); err != nil { // the log is not in the catalog, so free the name for another attempt
-			back := func() error { return e.o.FS.Rename(to, tmp.Path) }
-			if back := e.vol.Retry(never, back); back != nil {
-				return e.vol.Fail(errors.Join(err, back))
+		err = e.syncDataDir()
+		if err != nil {
+			undo := func() error { return e.o.FS.Rename(to, tmp.Path) }
+			if undoErr := e.vol.Retry(never, undo); undoErr != nil {
+				return e.vol.Fail(errors.Join(err, undoErr))
 			}
 		}
 	}
+
 	if err != nil {
-		_ = tmp.Delete() // the next Open removes any remains
+		_ = tmp.Delete() // The next Open removes any remains.
 		return e.vol.Classify(fmt.Errorf("create log %s: %w", s.Name, err))
 	}
 	return nil
 }
 
-// unlog checkpoints that the log bypasses the commit log, which recovery must know before the first batch does. The
-// opposite change needs no checkpoint; see reroute.
-func (x *opener) unlog() error {
+// markUnlogged checkpoints that the log bypasses the commit log. That must precede the first such batch, or recovery
+// would not accept batches that no frame accounts for. The opposite change needs no checkpoint, because the mark is safe
+// for an Fsync log too (see reroute).
+func (x *opener) markUnlogged() error {
 	x.s.Unlogged = true
 	x.e.catalog.put(x.s)
 	err := x.e.checkpoints.await()
@@ -162,10 +190,12 @@ func (x *opener) unlog() error {
 	return err
 }
 
+// publish adds the log to the open logs, where checkpoints and background work find it.
 func (x *opener) publish(l *Log) error {
 	x.e.catalog.mu.Lock()
 	defer x.e.catalog.mu.Unlock()
-	if err := x.e.Err(); err != nil { // notifyFailure may have missed this log
+	// If the disk has failed meanwhile, notifyFailure may have listed the open logs already, and would never tell this one.
+	if err := x.e.Err(); err != nil {
 		return err
 	}
 	x.e.catalog.logs[l.name] = l
@@ -174,15 +204,19 @@ func (x *opener) publish(l *Log) error {
 }
 
 // loader opens a recovered log's segments and rebuilds its state: from the snapshot and the seals where they are valid,
-// and otherwise from the batch headers. Recovery has settled where the log begins and ends, so the loader only checks
+// and otherwise from the batch headers. Recovery has decided where the log begins and ends, so the loader only checks
 // the contents of the segments against their seals and the checkpoint. It removes no record. The log is not published yet.
 type loader struct {
-	l              *Log
-	s              commit.LogState
-	snapshot       *logstate.Snapshot // batches below it need not be read; nil if there is no valid one
-	missingAborted bool               // a segment with markers has no seal and is not in the snapshot
+	l *Log
+	s commit.LogState
+	// snapshot is the newest valid snapshot, or nil. The batches that it covers need no replay.
+	snapshot *logstate.Snapshot
+	// missingAborted is true if neither a seal nor the snapshot has the aborted transactions of a segment that the
+	// snapshot covers. The loader must then replay the transactions of the whole log.
+	missingAborted bool
 	rebuilder      logstate.Rebuilder
-	damaged        []*logSegment // sealed segments whose .log does not match the seal; only in a replicated log
+	// damaged holds the sealed segments whose .log does not match the seal. Only a replicated log opens with any.
+	damaged []*logSegment
 }
 
 // loadNew opens the segment of a newly created log.
@@ -193,7 +227,7 @@ func (x *loader) loadNew() error {
 	seg, err := x.l.dir.Open(0, x.l.opts().IndexIntervalBytes)
 	if err == nil {
 		x.l.segments.list = []*logSegment{newLogSegment(x.l, seg)}
-		x.l.segments.list[0].linked.Store(true) // logdir.Make has synced the directory
+		x.l.segments.list[0].linked.Store(true) // logdir.Make has synced the directory.
 	}
 	return err
 }
@@ -209,6 +243,8 @@ func (x *loader) loadExisting() error {
 	}
 	l.state = x.rebuilder.State
 	l.state.Epochs.TrimTo(l.core.Start)
+
+	// Quarantine the corrupt ranges of the damaged segments before anything can read them.
 	for _, p := range x.damaged {
 		if err := (verifier{l: l}).batches(p); err != nil {
 			return err
@@ -217,6 +253,7 @@ func (x *loader) loadExisting() error {
 	return nil
 }
 
+// segments opens and replays the segments in order, and checks that none is missing.
 func (x *loader) segments() error {
 	bases, err := x.liveSegments()
 	if err != nil {
@@ -225,6 +262,9 @@ func (x *loader) segments() error {
 	if err := x.loadSnapshot(bases); err != nil {
 		return err
 	}
+
+	// Each segment must begin where the previous one ends. A compacted log may have offset gaps, so there only the
+	// previous segment's seal reveals a missing segment.
 	next := bases[0]
 	for i, base := range bases {
 		switch {
@@ -239,16 +279,20 @@ func (x *loader) segments() error {
 			return fmt.Errorf("%w: log %s: segment %s is missing, although the previous segment's seal names it; restore it from a backup",
 				ErrCorrupt, x.l.name, segment.Name(end))
 		}
-		if next, err = x.segment(base, i == len(bases)-1); err != nil {
+		next, err = x.segment(base, i == len(bases)-1)
+		if err != nil {
 			return err
 		}
 	}
+
 	if x.missingAborted {
 		if err := x.rebuildTransactions(); err != nil {
 			return err
 		}
 	}
-	if next > x.s.End || next < x.s.End && !x.s.Compacted { // a compacted log may have been truncated in a gap
+
+	// The batches of a compacted log may end below the log's end, if it was truncated in an offset gap.
+	if next > x.s.End || (next < x.s.End && !x.s.Compacted) {
 		return fmt.Errorf("%w: log %s ends at offset %d, the checkpoint says %d", ErrCorrupt, x.l.name, next, x.s.End)
 	}
 	return x.checkPrefixSums()
@@ -267,7 +311,8 @@ func (x *loader) liveSegments() ([]batch.Offset, error) {
 			return nil, err
 		}
 		x.l.ckpt.obsolete = append(x.l.ckpt.obsolete, seg)
-		x.l.ckpt.dirDirty = true // the following segment may be new, too
+		// The following segment may not be durable yet. The checkpoint must sync the directory before this one is deleted.
+		x.l.ckpt.dirDirty = true
 		x.l.ckpt.startStale = true
 		bases = bases[1:]
 	}
@@ -283,6 +328,8 @@ func (x *loader) loadSnapshot(bases []batch.Offset) error {
 	for _, seg := range x.l.ckpt.obsolete {
 		existing = append(existing, seg.Base)
 	}
+
+	// Try the regular snapshot first. If that is unusable or ends in a trimmed segment, the start snapshot may be newer.
 	for _, name := range []string{logstate.SnapshotFile, logstate.StartSnapshotFile} {
 		r, err := x.l.ckpt.readSnapshot(name, x.s.Truncations, x.s.End)
 		if err != nil {
@@ -291,21 +338,26 @@ func (x *loader) loadSnapshot(bases []batch.Offset) error {
 		if r == nil || r.Next < x.rebuilder.From || !slices.Contains(existing, r.Segment) {
 			continue
 		}
+
+		// An unlogged log may have lost the snapshot's last batch in a crash, and then appended others in its place.
 		seg, err := x.l.dir.Open(r.Segment, 0)
 		if err != nil {
 			return err
 		}
 		same, err := r.Matches(seg)
-		if _ = seg.Release(); err != nil { // read-only
+		_ = seg.Release() // read-only
+		if err != nil {
 			return err
 		}
 		if same {
-			x.snapshot, x.rebuilder = r, logstate.Rebuilder{State: r.State, From: r.Next}
+			x.snapshot = r
+			x.rebuilder = logstate.Rebuilder{State: r.State, From: r.Next}
 		}
 		if x.rebuilder.From >= bases[0] {
 			break
 		}
 	}
+
 	return x.replayObsolete(bases[0])
 }
 
@@ -320,7 +372,7 @@ func (x *checkpointState) readSnapshot(name string, truncations uint32, end batc
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case r.Log != l.id || r.Truncations != truncations && name == logstate.SnapshotFile || r.Next > end:
+	case r.Log != l.id || (r.Truncations != truncations && name == logstate.SnapshotFile) || r.Next > end:
 		return nil, nil
 	}
 	return r, nil
@@ -339,6 +391,7 @@ func (x *loader) replayObsolete(next batch.Offset) error {
 		if end <= x.rebuilder.From {
 			continue
 		}
+
 		size, err := seg.FileSize()
 		if err != nil {
 			return err
@@ -348,13 +401,18 @@ func (x *loader) replayObsolete(next batch.Offset) error {
 			at = h.NextOffset()
 			return x.rebuilder.Replay(h, nil)
 		})
-		if errors.Is(err, ErrCorrupt) && at == end { // only padding is left
+
+		// Invalid bytes after the last batch are the padding of a direct write.
+		if errors.Is(err, ErrCorrupt) && at == end {
 			continue
 		}
-		if errors.Is(err, ErrCorrupt) || err == nil && at < end && !x.s.Compacted {
-			x.snapshot, x.rebuilder = nil, logstate.Rebuilder{}
+		// These segments hold only trimmed records, so missing batches do not make the log corrupt.
+		if errors.Is(err, ErrCorrupt) || (err == nil && at < end && !x.s.Compacted) {
+			x.snapshot = nil
+			x.rebuilder = logstate.Rebuilder{}
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -376,22 +434,28 @@ func (x *loader) segment(base batch.Offset, last bool) (next batch.Offset, err e
 		return 0, err
 	}
 	x.l.segments.list = append(x.l.segments.list, p)
+
+	// The bytes that must be read here count towards the next snapshot, which spares the next start from reading them.
 	size := p.seg.Size()
 	if p.seg.Sealed() {
-		if next = p.seg.Next(); next > x.rebuilder.From {
-			x.l.ckpt.sinceSnapshot += size     // a new snapshot saves reading it again
-			if slices.Contains(x.damaged, p) { // the producers and transactions must not come from corrupt headers
+		next = p.seg.Next()
+		if next > x.rebuilder.From {
+			x.l.ckpt.sinceSnapshot += size
+			// The state of producers and transactions must not come from corrupt headers.
+			if slices.Contains(x.damaged, p) {
 				return 0, asCorrupt(p.seg.Sums().Explain(segment.ErrCorrupt, 0, size))
 			}
 			err = logstate.Walk(p.seg, size, next, func(h batch.Batch) error { return x.rebuilder.Replay(h, nil) })
 		}
 	} else {
-		if size, err = p.seg.FileSize(); err != nil {
+		size, err = p.seg.FileSize()
+		if err != nil {
 			return 0, err
 		}
-		x.l.ckpt.sinceSnapshot += size - p.seg.Size() // likewise
+		x.l.ckpt.sinceSnapshot += size - p.seg.Size()
 		next, err = x.scan(p, size)
 	}
+
 	p.writtenBack = size
 	if size > 0 {
 		p.initAge()
@@ -408,10 +472,17 @@ func (x *loader) open(base batch.Offset, last bool) (*logSegment, error) {
 	if err := x.l.e.checkSegmentLimit(x.l.opts().Reserve); err != nil {
 		return nil, err
 	}
-	if !last {
+
+	if last {
+		// The last segment becomes the active one, and appends would invalidate a seal.
+		if err := x.l.dir.Unseal(base); err != nil {
+			return nil, err
+		}
+	} else {
 		seg, err := x.l.dir.OpenSealed(base, x.l.id)
+		// A replicated log opens even with a damaged segment, because another replica can repair that.
 		if x.l.replica.replicated && (errors.Is(err, segment.ErrCorrupt) || disk.IsUnreadable(err)) {
-			if seg, err := x.l.dir.OpenDamaged(base, x.l.id); err == nil { // another replica can repair it
+			if seg, err := x.l.dir.OpenDamaged(base, x.l.id); err == nil {
 				x.damaged = append(x.damaged, newLogSegment(x.l, seg))
 				return x.damaged[len(x.damaged)-1], nil
 			}
@@ -422,45 +493,55 @@ func (x *loader) open(base batch.Offset, last bool) (*logSegment, error) {
 		if !errors.Is(err, segment.ErrUnsealed) {
 			return nil, logstate.AsCorrupt(err)
 		}
-	} else if err := x.l.dir.Unseal(base); err != nil { // it becomes the active segment
-		return nil, err
 	}
+
+	// The segment has no seal. If the snapshot ends in it, the snapshot supplies its index up to that point.
 	seg, err := x.l.dir.Open(base, x.l.opts().IndexIntervalBytes)
 	if err != nil {
 		return nil, err
 	}
 	p := newLogSegment(x.l, seg)
 	if r := x.snapshot; r != nil && base == r.Segment {
-		if err := r.Restore(seg); err != nil { // it was parsed before, so this is a bug
+		// The snapshot has been parsed before, so an error here is a bug.
+		if err := r.Restore(seg); err != nil {
 			return nil, errors.Join(err, seg.Release())
 		}
 		p.lastPos, p.lastCRC = r.LastPos, r.LastCRC
-		x.missingAborted = !r.RestoreAborted(seg) || x.missingAborted
+		restored := r.RestoreAborted(seg)
+		x.missingAborted = x.missingAborted || !restored
 	}
 	return p, nil
 }
 
 // scan reads the headers of a segment that has no seal.
 func (x *loader) scan(p *logSegment, size int64) (next batch.Offset, err error) {
-	var bad error
+	var replayErr error
 	markers := false
 	next, err = p.seg.Scan(size, func(h batch.Batch) {
 		markers = markers || h.Control()
-		if p.noteLast(h); bad == nil {
-			bad = x.rebuilder.Replay(h, p.seg.Aborted())
+		p.noteLast(h)
+		if replayErr == nil {
+			replayErr = x.rebuilder.Replay(h, p.seg.Aborted())
 		}
 	})
-	if r := x.snapshot; r != nil && p.seg.Base < r.Next && p.seg.Base != r.Segment && !r.RestoreAborted(p.seg) && markers {
-		x.missingAborted = true
+
+	// The rebuilder skips the batches that the snapshot covers, so their aborted transactions must come from the snapshot.
+	// loader.open has restored those of the segment in which the snapshot ends.
+	if r := x.snapshot; r != nil && p.seg.Base < r.Next && p.seg.Base != r.Segment {
+		restored := r.RestoreAborted(p.seg)
+		if !restored && markers {
+			x.missingAborted = true
+		}
 	}
-	return next, logstate.AsCorrupt(errors.Join(err, bad))
+	return next, logstate.AsCorrupt(errors.Join(err, replayErr))
 }
 
 // rebuildTransactions rebuilds all transaction state from the batches. Errors: ErrCorrupt, I/O errors.
 func (x *loader) rebuildTransactions() error {
 	x.rebuilder.Txns = txn.Table{}
 	for _, p := range x.l.segments.list {
-		var into *txn.Index // nil for a sealed segment, which has its index
+		// A sealed segment already has its index of aborted transactions.
+		var into *txn.Index
 		if !p.seg.Sealed() {
 			into = p.seg.Aborted()
 			*into = txn.Index{}

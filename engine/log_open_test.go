@@ -234,7 +234,7 @@ func TestADropBeginsAboveEveryCheckpoint(t *testing.T) {
 		e.catalog.mu.Lock()
 		defer e.catalog.mu.Unlock()
 		for _, d := range e.catalog.drops {
-			at = d.at
+			at = d.replayFrom
 		}
 		return at != 0
 	})

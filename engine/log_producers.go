@@ -14,22 +14,32 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// The transaction state (Log.state) and the segments' aborted-transaction indexes are updated on append, so they cover
-// all batches, flushed or not. That is correct for readers, who pass a high watermark: a transaction that begins above
-// it has no records below it, one whose marker is above it counts as open (txn.T2), and that marker's index entry
-// begins at or above the last stable offset. A flush therefore needs no work, and an append sees the queued batches.
+// A log tracks its idempotent producers and their transactions in Log.state. The functions here update that state, answer
+// queries about it, limit the number of producers, and expire the idle ones, in this order.
+//
+// An append updates the state and the segments' aborted-transaction indexes, so these cover all batches, flushed or not. A
+// flush therefore needs no work, and an append sees the batches that are queued before it.
+//
+// Readers still get correct answers, because they pass a high watermark. A transaction that begins above it has no records
+// below it. One whose marker is above it counts as open (txn.T2), and that marker's index entry begins at or above the
+// last stable offset.
 
 // apply applies the next batch to the log's state, and counts its producer. The caller holds mu.
 func (l *Log) apply(b batch.Batch) (a txn.Aborted, aborted bool) {
 	if b.ProducerID() == batch.NoProducerID {
 		return l.state.Apply(b)
 	}
+
+	// The table dates a write by the time that was set last. The housekeeper's updates may be more than
+	// MinProducerExpiration apart, which would make a new write look old, so set the time for each batch.
 	producers := &l.state.Producers
-	now := l.e.producers.now() // the housekeeper's interval may exceed MinProducerExpiration
+	now := l.e.producers.now()
 	producers.SetTime(l.writeTime(b, now))
 	before := producers.Len()
 	a, aborted = l.state.Apply(b)
 	producers.SetTime(now)
+
+	// The number of producers falls if a full table has evicted its oldest ones for this one.
 	if added := producers.Len() - before; added != 0 {
 		l.e.producers.known.Add(int64(added))
 		if before == producer.MaxProducers && added < -1 {
@@ -40,29 +50,36 @@ func (l *Log) apply(b batch.Batch) (a txn.Aborted, aborted bool) {
 	return a, aborted
 }
 
-// writeTime returns the time at which the producer of the next batch counts as having written. That is now, unless the
-// batch's timestamp is older and it is a late copy: from a mirror, or on a replica that is catching up. Clients choose
-// their timestamps, so even then the producer is dated back only until it is no longer recent: its state stays unless new
-// producers need the room. The caller holds mu.
+// writeTime returns the time at which the producer of the next batch counts as having written. The caller holds mu.
+//
+// That time is normally now. A batch that comes from a mirror, or reaches a replica that is catching up, may have been
+// produced long ago, so it is dated by its timestamp. Clients choose their timestamps, however, so the producer is dated
+// back by at most MinProducerExpiration. It then no longer counts as recent, but its state expires early only if there are
+// too many producers.
 func (l *Log) writeTime(b batch.Batch, now time.Time) time.Time {
 	late := b.ProducerID().Foreign() || (l.replica.follows.Load() && l.replica.catchingUp.Load())
 	if !late || b.MaxTimestamp() < 0 {
 		return now
 	}
-	// A short producer expiration must still leave the time for a retry.
-	spare := time.Duration(l.e.housekeeper.expiration.Load()) - MinProducerExpiration
-	earliest := now.Add(-min(spare, MinProducerExpiration)).UnixMilli()
+
+	// If the producer expiration is short, date back less, so that the state still lasts long enough for a retry.
+	slack := time.Duration(l.e.housekeeper.expiration.Load()) - MinProducerExpiration
+	earliest := now.Add(-min(slack, MinProducerExpiration)).UnixMilli()
 	return time.UnixMilli(min(max(b.MaxTimestamp(), earliest, l.state.Producers.LastWrite(b.ProducerID())), now.UnixMilli()))
 }
 
 // ProducerState is a log's state for one producer.
 type ProducerState struct {
-	ID           batch.ProducerID
-	Epoch        batch.ProducerEpoch
-	LastSequence batch.Sequence // NoSequence if this epoch has only a marker
-	Last         batch.Offset   // base offset of its newest batch, or of the marker that began its epoch
-	TxnStart     batch.Offset   // of its open transaction, or NoOffset
-	Coordinator  int32          // epoch of the coordinator that ended its last transaction, or NoCoordinatorEpoch
+	ID    batch.ProducerID
+	Epoch batch.ProducerEpoch
+	// LastSequence is the sequence number of the producer's newest record, or NoSequence if this epoch has only a marker.
+	LastSequence batch.Sequence
+	// Last is the base offset of its newest batch, or of the marker that began its epoch.
+	Last batch.Offset
+	// TxnStart is the first offset of its open transaction, or NoOffset.
+	TxnStart batch.Offset
+	// Coordinator is the epoch of the coordinator that ended its last transaction, or NoCoordinatorEpoch.
+	Coordinator int32
 }
 
 // Producers returns the log's producer states, sorted by ID. It does no I/O.
@@ -97,6 +114,8 @@ func (r replicaControl) HasSequence(id batch.ProducerID) bool {
 	record, _ := r.Erased()
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
+	// Below record.Producers, compaction has removed batches of expired producers. A state whose newest batch lies there
+	// may have been rebuilt without the producer's real last batch.
 	return r.l.state.Producers.HasSequence(id) && !r.l.state.Producers.IdleSince(id, record.Producers)
 }
 
@@ -142,7 +161,7 @@ func parseProducers(snapshot []byte) (producer.Table, error) {
 func (l *Log) Stable(high batch.Offset) batch.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// E3; an open transaction may have begun below the start
+	// Consumers see nothing unflushed (E3). An open transaction may have begun below the log start offset.
 	return max(l.core.Start, l.state.LastStable(min(high, l.core.Flushed)))
 }
 
@@ -161,10 +180,12 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upper batch.Offset) ([]AbortedTxn,
 			return dst, err
 		}
 		var done bool
-		if out, done = x.Collect(out, at, upper); done || next == batch.NoOffset {
+		out, done = x.Collect(out, at, upper)
+		if done || next == batch.NoOffset {
 			return out, nil
 		}
-		at = next // by offset, because compaction may merge segments meanwhile
+		// Continue by offset and not by index, because compaction may merge segments while the mutex is released.
+		at = next
 	}
 }
 
@@ -187,7 +208,7 @@ func (s *segmentList) abortedFrom(from, at batch.Offset) (found txn.Index, next 
 			if i+1 < len(s.list) {
 				next = s.list[i+1].seg.Base
 			}
-			return *some, next, nil // the copy is immutable
+			return *some, next, nil // The copy is immutable, so the caller needs no lock.
 		}
 	}
 	return found, batch.NoOffset, nil
@@ -197,14 +218,15 @@ func (s *segmentList) abortedFrom(from, at batch.Offset) (found txn.Index, next 
 // after two minutes by default (delivery.timeout.ms).
 const MinProducerExpiration = 5 * time.Minute
 
-// maxRecentProducers is the Limit of one log. With its reserve it stays within what an eviction keeps, so that no replica
-// evicts a recent producer.
+// maxRecentProducers is the ProducerPool.Limit of one log. A pool admits a quarter more than its limit, and even that is no
+// more than an eviction from a full table keeps. No replica therefore evicts a recent producer.
 const maxRecentProducers = producer.MaxKept / 5 * 4 / 1000 * 1000
 
 // admitProducer checks that a leader's batch adds no producer to an exhausted pool. The caller holds mu. Error:
 // ErrTooManyProducers.
 func (l *Log) admitProducer(b batch.Batch) error {
-	if b.Control() || b.BaseSequence() == batch.NoSequence { // a coordinator has written it
+	// A coordinator's batches and markers have no sequence numbers, and are never refused.
+	if b.Control() || b.BaseSequence() == batch.NoSequence {
 		return nil
 	}
 	if pools, isNew := l.producerPools(b.ProducerID()); isNew {
@@ -217,6 +239,7 @@ func (l *Log) admitProducer(b batch.Batch) error {
 	return nil
 }
 
+// exhausted reports whether a pool has also used up its reserve, which is a quarter of its limit.
 func exhausted(p enginectl.ProducerPool) bool { return p.Used >= p.Limit+(p.Limit+3)/4 }
 
 // ProducerPools implements enginectl.Log.
@@ -264,11 +287,15 @@ func (e engineControl) ReclaimProducers(keep int64) {
 
 // producerTotals is what all logs share of their producer state.
 type producerTotals struct {
-	e       *Engine
-	known   atomic.Int64  // appends add to it, and the housekeeper counts again
-	origin  atomic.Int64  // of the producer clock, in Unix nanoseconds
-	target  atomic.Int64  // replaces Options.MaxProducers in the next expiry, unless it is 0
-	crowded chan struct{} // wakes the housekeeper
+	e *Engine
+	// known is the number of producer states in all open logs. Appends adjust it, and the housekeeper recounts it.
+	known atomic.Int64
+	// origin is the producer clock's time when Volume.Elapsed was 0, in Unix nanoseconds.
+	origin atomic.Int64
+	// target replaces Options.MaxProducers in the next expiry, unless it is 0.
+	target atomic.Int64
+	// crowded wakes the housekeeper when there are too many producers.
+	crowded chan struct{}
 }
 
 // setClock sets the producer clock from a result of Elapsed, and returns its time.
@@ -293,7 +320,8 @@ const (
 	expiryInterval = 10 * time.Minute
 	expiryDivisor  = 16
 
-	crowdedExpiryInterval = 10 * time.Second // while new producers arrive beyond Options.MaxProducers
+	// crowdedExpiryInterval applies instead while new producers arrive beyond Options.MaxProducers.
+	crowdedExpiryInterval = 10 * time.Second
 )
 
 // SetProducerExpiration sets how long each log keeps an idle idempotent producer's state, which it needs to recognize
@@ -304,7 +332,11 @@ func (e *Engine) SetProducerExpiration(d time.Duration) { e.housekeeper.expirati
 // plus the monotonic time since, so a wall clock jump makes no producer older.
 func (x *housekeeper) expireProducers(elapsed time.Duration) {
 	e := x.e
-	logs, known, now, after := e.catalog.open(), 0, e.producers.setClock(elapsed), time.Duration(x.expiration.Load())
+	logs := e.catalog.open()
+	now := e.producers.setClock(elapsed)
+	after := time.Duration(x.expiration.Load())
+
+	known := 0
 	for _, l := range logs {
 		l.mu.Lock()
 		l.state.Producers.SetTime(now)
@@ -312,15 +344,22 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 		l.mu.Unlock()
 	}
 	defer func() { e.producers.known.Store(int64(known)) }()
-	most := cmp.Or(int(e.producers.target.Swap(0)), e.o.MaxProducers)
-	if known <= most && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
+
+	// An expiry visits every producer, so it runs before its interval has passed only if there are too many.
+	limit := cmp.Or(int(e.producers.target.Swap(0)), e.o.MaxProducers)
+	if known <= limit && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
 		return
 	}
 	x.lastExpiry = elapsed
-	if lag := now.Sub(e.vol.SteadyTime()); lag > e.o.MaxClockJump { // downtime counts only once it is accepted
-		after = max(after, after+lag) // the sum may overflow
+
+	// The producer clock starts from the wall clock, so it includes a downtime or a jump that SteadyTime has not accepted
+	// yet. That time must not age any producer. The max guards against an overflow of the sum.
+	if lag := now.Sub(e.vol.SteadyTime()); lag > e.o.MaxClockJump {
+		after = max(after, after+lag)
 	}
-	for asked := after; ; after = max(after/2, MinProducerExpiration) {
+
+	// While too many producers remain, halve the expiration time, but spare those whose clients may still retry.
+	for configured := after; ; after = max(after/2, MinProducerExpiration) {
 		known = 0
 		for _, l := range logs {
 			l.mu.Lock()
@@ -328,10 +367,10 @@ func (x *housekeeper) expireProducers(elapsed time.Duration) {
 			known += l.state.Producers.Len()
 			l.mu.Unlock()
 		}
-		if known > most && after > MinProducerExpiration {
+		if known > limit && after > MinProducerExpiration {
 			continue
 		}
-		if after < asked {
+		if after < configured {
 			e.o.Logger.Warn("too many producer IDs; expiring them early. Reuse producers or lower producer.id.expiration.ms",
 				"remembered", known, "after", after)
 		}

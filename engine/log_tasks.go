@@ -15,6 +15,10 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
+// A log's background work is requested as tasks. The short ones share the engine's task queue. Maintenance takes long, so
+// it has its own queue and goroutine, which seals rolled segments and finds the logs whose compaction is due
+// (retention_compaction.go).
+
 // task is a set of background tasks for a log. A task is requested under the log's lock, is never lost, and runs once
 // however often it was requested.
 type task uint8
@@ -31,10 +35,13 @@ const (
 type pendingTasks struct {
 	l         *Log
 	requested task
-	missed    task        // tasks that found their operation lock held
-	timer     *time.Timer // the Interval timer; nil if it is not running
-	recheck   *time.Timer // see recheckLater; nil before its first use
-	backlog   cleanerBacklog
+	// missed holds the tasks that found their operation lock held. They are requested again when a lock is released.
+	missed task
+	// timer requests the next sync of an Interval log. It is nil if it is not running.
+	timer *time.Timer
+	// recheck is the timer of recheckLater. It is nil before its first use.
+	recheck *time.Timer
+	backlog cleanerBacklog
 }
 
 // request requests tasks. The caller does not hold mu.
@@ -45,7 +52,7 @@ func (x *pendingTasks) request(w task) {
 	l.mu.Unlock()
 }
 
-// requestLocked requests tasks. The caller holds mu.
+// requestLocked requests tasks, and adds the log to each queue that does not have it yet. The caller holds mu.
 func (x *pendingTasks) requestLocked(w task) {
 	l := x.l
 	fresh := w &^ x.requested
@@ -86,7 +93,7 @@ func (x *pendingTasks) Run() {
 	}
 }
 
-// errQueueClosed means that the next Open does the remaining work.
+// errQueueClosed means that the engine accepts no more background work. The next Open does what remains.
 var errQueueClosed = errors.New("the engine is closed")
 
 // runMaintenance is the maintenance goroutine. It seals segments, and starts the compactions that are due.
@@ -117,15 +124,20 @@ func (j maintenanceJob) Run() { j.maintain() }
 // the task is requeued on release.
 func (x *pendingTasks) maintain() {
 	l := x.l
-	if x.take(taskMaintain); !l.locks.tryLock(core.MaintenanceLock, taskMaintain) {
+	x.take(taskMaintain)
+	if !l.locks.tryLock(core.MaintenanceLock, taskMaintain) {
 		return
 	}
-	now := maintenanceLock{l}
-	defer now.unlock()
-	now.seal()
+	held := maintenanceLock{l}
+	defer held.unlock()
+
+	held.seal()
 	x.recheckLater()
-	r, err := now.planRound()
-	if now.reportCompaction(err); r != nil {
+
+	// This plan only decides whether and in which lane the log is queued. The cleaner plans again when the log's turn comes.
+	r, err := held.planRound()
+	held.reportCompaction(err)
+	if r != nil {
 		release(r.list)
 		l.e.cleaners.add(l, compact.ClassOf(r.Plan, l.opts().Reserve))
 	}
@@ -162,6 +174,8 @@ func (c maintenanceLock) seal() {
 		if p == nil {
 			return
 		}
+
+		// Write the segment's dirty pages back under the pacer first, so that the seal's sync has little left to write.
 		err := l.checkSealSpace(p)
 		if err == nil {
 			_, err = p.catchUp(c.limiter(pace.WriteBack))
@@ -169,13 +183,18 @@ func (c maintenanceLock) seal() {
 		if err == nil {
 			err = p.seg.Seal(l.e.o.FS, &l.mu, l.id, end, c.limiter(pace.Seal))
 		}
-		_ = p.seg.Release() // the log or a reader still holds it, or it is deleted
+		// If this is the last reference, the segment has left the log, so an error does not matter.
+		_ = p.seg.Release()
+
 		switch {
-		case disk.SyncFailed(err): // even for a closed log: the final checkpoint must not record it as durable
+		case disk.SyncFailed(err):
+			// This fails the disk even if the log is closed, or the final checkpoint would record the segment as durable.
 			_ = l.e.vol.Fail(fmt.Errorf("seal: %w", err))
 			return
-		case c.removed(p): // deleted meanwhile, possibly before some side files were created
-			_ = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base)) // leftover files are harmless
+		case c.removed(p):
+			// A trim has removed the segment meanwhile, and its deletion may have missed the side files that the seal has
+			// just created. If they cannot be removed here either, they are harmless.
+			_ = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base))
 		case err == nil:
 		case errors.Is(err, segment.ErrCorrupt):
 			if !p.quarantineError(err) {
@@ -183,16 +202,18 @@ func (c maintenanceLock) seal() {
 			}
 		case errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted):
 			return
-		case l.locks.closed(): // the directory is being removed
+		case l.locks.closed():
+			// The log is being closed or dropped, which may be the cause of the error.
 			return
 		default:
-			_ = l.e.vol.Classify(fmt.Errorf("seal: %w", err)) // after a transient error, the next retention check retries
+			// After a transient error, the next retention check requests the seal again. Any other error fails the disk.
+			_ = l.e.vol.Classify(fmt.Errorf("seal: %w", err))
 			return
 		}
 	}
 }
 
-// nextUnsealed acquires and returns a segment to seal, with its successor's base offset; nil if there is none.
+// nextUnsealed acquires and returns a segment to seal, with its successor's base offset. It returns nil if there is none.
 func (c maintenanceLock) nextUnsealed() (p *logSegment, end batch.Offset) {
 	l := c.l
 	l.mu.Lock()

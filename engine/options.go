@@ -14,11 +14,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
+// Options configure an engine, and LogOptions one log; Log.SetOptions changes those of an open log. The constants at the end
+// are the engine's tuning values that no option sets.
+
 // Options configure an Engine. Zero values select the defaults.
 type Options struct {
 	Dir string // data directory; created when missing
-	// "auto": io_uring if available, else "sync"; "uring": io_uring or an error; "sync": system calls from several
-	// threads; "buffered": the same without direct I/O, which the others use if available; default auto
+	// IO selects how the engine issues I/O. "uring" uses io_uring, and fails without it. "sync" makes system calls from
+	// several threads. "auto", the default, is "uring" if that is available and otherwise "sync". These three use direct I/O
+	// if it is available. "buffered" is "sync" without direct I/O.
 	IO              string
 	FS              disk.FS          // default: the real file system
 	Failpoints      *disk.Failpoints // wraps the disk, to test callers against a slow or full one; default none, at no cost
@@ -26,18 +30,21 @@ type Options struct {
 	CommitFileBytes int64            // largest size of a commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
 	CommitFiles     int              // maximum number of commit-log files, at least 2; default 4, and more for a burst
 	GroupBytes      int              // maximum size of one group commit; default 32 MiB
-	// size of the first commit-log files, with the same constraints; they grow with the load; default CommitFileBytes
+	// CommitInitialBytes is the size of the first commit-log files, which grow with the load. It has the constraints of
+	// CommitFileBytes, which is also its default.
 	CommitInitialBytes int64
-	// While commits queue, the write-back of segments waits for up to BurstTime; default 5 s on a local SSD only; -1 = never
+	// While commits queue, the write-back of segments waits for up to BurstTime. By default it waits for 5 s, and only on a
+	// local SSD. With -1 it never waits.
 	BurstTime time.Duration
-	// It also resumes when the burst has filled half of the commit log, or half of BurstBytes; default 4 GiB
+	// Write-back also resumes when the burst has filled half of the commit log, or half of BurstBytes. The default is 4 GiB.
 	BurstBytes int64
-	// a log's portion of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
+	// From WriteOnceBytes on, a log's portion of a group goes straight to its segment. The default is 256 KiB; -1 means never.
 	WriteOnceBytes int64
 	Disk           DiskLimits // default: estimated; see also SetDiskLimits
 	QueueBytes     int64      // maximum queued for the committer, beyond which Append blocks; default 64 MiB
 	CacheBytes     int64      // memory for the newest small batches of all logs; default 256 MiB; -1 = none
-	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
+	// LargeCacheBytes is the memory for the newest large batches, which bypass the page cache. The default is 1 GiB; -1
+	// means none.
 	LargeCacheBytes     int64
 	ColdReadBytes       int64            // memory for reads from the disk and read-ahead; default 128 MiB; -1 = none
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
@@ -50,19 +57,23 @@ type Options struct {
 	CleanBytesPerSecond int64            // compaction's I/O rate; default 64 MiB; see also SetCleaner
 	Replayed            func(frames int) // called periodically by Open with the number of group commits replayed; may be nil
 	Salvage             Salvage          // what Open may give up in a damaged directory; default nothing
-	// how long an idle idempotent producer's state is kept (RememberProducers); default 24 h
+	// ProducerExpiration is how long an idle idempotent producer's state is kept, until SetProducerExpiration changes it. The
+	// default is 24 h.
 	ProducerExpiration time.Duration
 	MaxProducers       int // limit on producer states over all logs, of 70 to 150 bytes each (ProducerPool); default 2 << 20
-	// free space kept for LogOptions.Reserve and Metadata, and for freeing space (ErrFull); default 64 MiB; -1 = none
+	// ReserveBytes is the free space that ordinary appends cannot use (ErrFull). It is kept for logs with LogOptions.Reserve
+	// or Metadata, and for the work that frees space. The default is 64 MiB; -1 means none.
 	ReserveBytes int64
 
-	commitLogGrows bool // CommitFiles was not set
+	// commitLogGrows is true if CommitFiles was not set, so that a burst may add files.
+	commitLogGrows bool
 
 	retryBackoff time.Duration // backoff between retries while a resource is exhausted; default 1 s
 
 	closeTimeout time.Duration // how long Close waits for an exhausted resource; default 10 s
 }
 
+// defaults replaces the zero values with the defaults.
 func (o *Options) defaults() {
 	setDefault(&o.retryBackoff, time.Second)
 	setDefault(&o.closeTimeout, 10*time.Second)
@@ -72,6 +83,7 @@ func (o *Options) defaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	setDefault(&o.CommitFileBytes, 256<<20)
 	setDefault(&o.CommitInitialBytes, o.CommitFileBytes)
 	o.CommitInitialBytes = min(o.CommitInitialBytes, o.CommitFileBytes)
@@ -82,9 +94,12 @@ func (o *Options) defaults() {
 	setDefault(&o.WriteOnceBytes, 256<<10)
 	setDefault(&o.QueueBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 64<<20)
+	o.ReserveBytes = max(o.ReserveBytes, 0)
+
 	setDefault(&o.CacheBytes, 256<<20)
 	setDefault(&o.LargeCacheBytes, 1<<30)
 	setDefault(&o.ColdReadBytes, 128<<20)
+
 	setDefault(&o.ScrubInterval, 24*time.Hour)
 	setDefault(&o.CleanerBytes, 128<<20)
 	setDefault(&o.CleanBytesPerSecond, 64<<20)
@@ -94,12 +109,13 @@ func (o *Options) defaults() {
 	setDefault(&o.WatermarkInterval, 5*time.Second)
 	setDefault(&o.ProducerExpiration, 24*time.Hour)
 	setDefault(&o.MaxProducers, 2<<20)
+
+	// Strip the monotonic reading from each time. Go would compare those readings, which hides jumps of the wall clock.
 	wall := o.Now
 	if wall == nil {
 		wall = time.Now
 	}
-	o.Now = func() time.Time { return wall().Round(0) } // strip the monotonic reading, which would hide clock jumps
-	o.ReserveBytes = max(o.ReserveBytes, 0)
+	o.Now = func() time.Time { return wall().Round(0) }
 }
 
 func setDefault[T int | int64 | time.Duration](p *T, v T) {
@@ -158,7 +174,7 @@ type LogOptions struct {
 	Levels             codec.Levels  // compression levels for batches that compaction rewrites
 	Earlier            bool          // the log existed in an earlier run, so do not recreate it while any log is lost
 	Tiered             bool          // Replica.SetUploaded bounds retention and compaction
-	// the log is a replica: Replica.SetHighWatermark and Replica.SetLeader bound irreversible work
+	// Replicated makes the log a replica. Replica.SetHighWatermark and Replica.SetLeader then bound its irreversible work.
 	Replicated bool
 	Observer   Observer // may be nil
 
@@ -216,15 +232,19 @@ type Owner interface {
 }
 
 // SetOptions changes the options of an open log, concurrently with appends and reads. It ignores Observer, Reserve,
-// Metadata and Replicated. A size, age or policy applies from the next append or retention check, and an index interval from the
-// next segment. A batch is acknowledged under the durability in effect when it was appended. A change between Fsync and
-// the other levels flushes the log and writes a checkpoint, and appends wait for that. After an error nothing has
-// changed. Errors: ErrFull (no space for the checkpoint), ErrFailed, ErrClosed.
+// Metadata and Replicated. A size, age or policy applies from the next append or retention check, and an index interval
+// from the next segment. A batch is acknowledged under the durability in effect when it was appended. A change between
+// Fsync and the other levels flushes the log and writes a checkpoint, and appends wait for that. After an error nothing
+// has changed. Errors: ErrFull (no space for the checkpoint), ErrFailed, ErrClosed.
 func (l *Log) SetOptions(o LogOptions) error {
-	if done, err := l.setOptions(&o, false); done || err != nil {
+	done, err := l.setOptions(&o, false)
+	if done || err != nil {
 		return err
 	}
-	if err := l.e.checkpoints.await(); err != nil { // fail early on a full disk, where a Truncate may hold the log indefinitely
+
+	// The log must change its committer, which takes the exclusive lock. On a full disk, a Truncate may hold that lock
+	// indefinitely, so try a checkpoint first, and fail early if it finds no space.
+	if err := l.e.checkpoints.await(); err != nil {
 		return err
 	}
 	a, err := l.locks.lockExclusive()
@@ -250,7 +270,9 @@ func (l *Log) setOptions(o *LogOptions, rerouted bool) (done bool, err error) {
 		return false, nil
 	}
 	l.o.Store(o)
-	if l.tasks.timer != nil { // it uses the old interval
+
+	// A running sync timer still has the old interval, so start it again.
+	if l.tasks.timer != nil {
 		l.tasks.timer.Stop()
 		l.tasks.timer = nil
 	}
@@ -281,10 +303,12 @@ func (a exclusiveLock) reroute(o *LogOptions) error {
 	if _, err := l.setOptions(o, true); err != nil {
 		return err
 	}
-	l.e.checkpoints.request() // to record the new route
+	// The next checkpoint clears the mark if the log is now an Fsync log. Appends need not wait for that.
+	l.e.checkpoints.request()
 	return nil
 }
 
+// setUnlogging makes checkpoints mark the log as unlogged, whatever its options say.
 func (a exclusiveLock) setUnlogging(on bool) {
 	a.l.mu.Lock()
 	a.l.ckpt.unlogging = on
@@ -298,7 +322,8 @@ const (
 	maxStep = 16 << 20
 )
 
-// Each placed portion holds a file descriptor until its group is flushed. The process's reserve covers the minimum.
+// Each placed portion holds a file descriptor until its group is flushed. A group may place between these two numbers
+// of portions, depending on the free descriptors. The process's reserve of descriptors covers the minimum.
 const minPlacedPortions, maxPlacedPortions = 16, 512
 
 // maxUnloggedWriters is how many goroutines write one unlogged group at most.
@@ -310,7 +335,7 @@ const leastStagedEarly = disk.PageSize / 4
 // draftedAnyway is how many bytes of a segment go into its seal's draft although the log does not place batches yet.
 const draftedAnyway = 1 << 20
 
-// The write-behind queue (write_behind.go).
+// These constants steer the write-behind queue (write_behind.go).
 const (
 	// writeBytes is the backlog at which a log is written without waiting for more. Four times as much uses a third
 	// less CPU, but occupies a processor for a millisecond on fresh pages, which raised the p99 acknowledgement latency
@@ -329,26 +354,27 @@ const (
 // defaultBurstTime is for how long a local SSD absorbs a burst. At 500 MB/s, that is about when half of the commit log is full.
 const defaultBurstTime = 5 * time.Second
 
-// Background I/O. Package pace has the rates.
+// These constants size the pieces of background I/O. Package pace has the rates.
 const (
 	// writeBackPiece is how many bytes are written back at once. One piece delays a flush by about 0.25 ms.
 	writeBackPiece = 256 << 10
-	// leastPiece replaces it for a segment whose writes are at least rareWrites apart. A volume with 125 MB/s then spends at
-	// most 1,000 IOPS on the write-back of what it writes twice. It takes a sixth off the p99 at 100 MB/s on 600 partitions.
+	// leastPiece replaces writeBackPiece for a segment whose writes are at least rareWrites apart. A volume with 125 MB/s
+	// then spends at most 1,000 IOPS on the write-back of what it writes twice. The smaller piece takes a sixth off the p99
+	// latency at 100 MB/s on 600 partitions.
 	leastPiece = 64 << 10
 	rareWrites = 100 * time.Millisecond
 	// A checkpoint or a seal waits for each piece, which on a busy disk takes about pieceTime. Its pieces therefore hold
 	// at least that much of the load. Otherwise it would fall behind, and become urgent.
 	pieceTime = 8 * time.Millisecond
-	// urgentPiece replaces both while the work is urgent, so that a disk with a high latency reaches its throughput.
+	// urgentPiece replaces these sizes while the work is urgent, so that a disk with a high latency reaches its throughput.
 	urgentPiece = 64 * writeBackPiece
 	// syncBytes is the least that the pacer charges for syncing a file or a directory, besides its dirty bytes.
 	syncBytes = writeBackPiece / 8
-	// A checkpoint spreads its syncs over the commit log's room divided by roomDivisor.
+	// A checkpoint spreads its syncs over the time in which appends fill 1/roomDivisor of the commit log's free space.
 	roomDivisor = 4
 	// pendingPoll is how often a checkpoint that waits for the segment writer checks its progress, and the urgency.
 	pendingPoll = 10 * time.Millisecond
-	// maxPendingWait is how long it waits at most.
+	// maxPendingWait is how long that checkpoint waits at most.
 	maxPendingWait = 2 * maxWriteDelay
 
 	// Space is short if less than spareBytes, plus spareSeconds of the current load, is free beyond the reserve.
@@ -384,6 +410,6 @@ const minLargeCache = 128 << 20
 // sendfile is cheaper than copying above this size.
 const hotBytes = 32 << 10
 
-// readAheadBytes is the most that is read ahead for one reader (read_cold.go). Beyond one request each, all readers share
-// it: that much keeps a disk busy.
+// readAheadBytes is the most that is read ahead for one reader (read_cold.go). That much keeps a disk busy, so concurrent
+// readers divide it among themselves, but each gets at least the size of one request.
 const readAheadBytes = 8 << 20

@@ -13,17 +13,29 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
+// Retention deletes the oldest records of a log. The housekeeper periodically computes each log's new start offset, and
+// trims the log to it, as Log.Trim does for a caller. A trim takes these steps:
+//
+//	Trim entry flushed ─▶ start offset advanced, segments below it removed from the list ─▶ checkpoint ─▶ files deleted
+//
+// The first step is the commit point: after a crash, replay advances the start offset again (E8). The files must outlast
+// the next checkpoint, because the previous one still refers to them, and recovery would report them missing.
+//
+// The methods of replicaControl at the end mostly serve tiered storage, which bounds local retention and applies its own.
+
 // housekeeper runs the periodic retention check on all logs.
 type housekeeper struct {
-	e          *Engine
-	expiration atomic.Int64  // set by RememberProducers, in ns
-	lastCheck  atomic.Int64  // when the last retention check began, by Volume.Elapsed
-	lastExpiry time.Duration // time of the last producer expiration, by Volume.Elapsed
+	e *Engine
+	// expiration is the time.Duration of Engine.SetProducerExpiration.
+	expiration atomic.Int64
+	// lastCheck is when the last retention check began, and lastExpiry when producers last expired, both by Volume.Elapsed.
+	lastCheck  atomic.Int64
+	lastExpiry time.Duration
 
-	outOfMappings bool // see watchMappings
+	outOfMappings bool // owned by watchMappings
 }
 
-// run applies retention periodically until the engine stops.
+// run applies retention, and does the engine's other periodic work, until the engine stops or the disk fails.
 func (x *housekeeper) run() {
 	e := x.e
 	tick := time.NewTicker(e.o.TidyInterval)
@@ -58,27 +70,36 @@ func (x *housekeeper) check(now time.Time, elapsed time.Duration) {
 	e := x.e
 	x.lastCheck.Store(int64(elapsed))
 	for _, l := range e.catalog.open() {
-		if l.locks.busy() { // its lock holder may be waiting for the space that other logs free here
+		// Never wait for the holder of a log's exclusive lock. It may itself be waiting for the space that retention frees
+		// in other logs.
+		if l.locks.busy() {
 			continue
 		}
 		l.tasks.request(taskMaintain)
-		err := l.writePending() // retention counts only written bytes
+
+		// Retention counts only the bytes that are in the segments, so write the pending batches first.
+		err := l.writePending()
 		trim := l.segments.retention(now, elapsed)
 		start := trim.to
 		if err == nil {
 			err = trim.run()
 		}
-		if err == nil && start == l.EndOffset() { // Replica.Trim does not wait to do this
+
+		// The active segment can be deleted only once it is rolled. A follower's trim does not wait for its entry to be
+		// flushed, so it leaves the roll of a wholly trimmed log to this check.
+		if err == nil && start == l.EndOffset() {
 			err = l.segments.rollEmpty(start)
 		}
 		if err == nil {
 			err = l.segments.rollOld(now, elapsed)
 		}
-		// a shortage is logged once elsewhere, and the next check retries
+
+		// The volume logs a shortage or a disk failure once for all logs. The next check retries.
 		if err != nil && e.Err() == nil && !fault.Transient(err) && !l.locks.closed() {
 			e.o.Logger.Warn("retention or segment roll failed", "log", l.name, "below", int64(start), "err", err)
 		}
 	}
+
 	e.housekeeper.expireProducers(elapsed)
 }
 
@@ -98,25 +119,32 @@ func (x *segmentList) expired(bytes int64, age time.Duration, ceiling batch.Offs
 	elapsed time.Duration) (start batch.Offset, limits exceeded) {
 	l := x.l
 	start = l.core.Start
-	if l.core.Closed() || len(x.list) == 0 || l.replica.replicated && !l.replica.leads.Load() {
+	// A follower applies no retention. It copies the start offset of its leader.
+	if l.core.Closed() || len(x.list) == 0 || (l.replica.replicated && !l.replica.leads.Load()) {
 		return start, limits
 	}
+
 	var total int64
 	for _, p := range x.list {
 		total += p.seg.Size()
 	}
+
+	// A log has no holes, so the first segment that must stay also protects all later ones.
 	for i, p := range x.list {
 		next := l.core.Flushed
 		if i+1 < len(x.list) {
 			next = min(next, x.list[i+1].seg.Base)
 		}
 		size := p.seg.Size()
+		// A segment that compaction has emptied is deleted together with its successor.
 		if size == 0 && i+1 < len(x.list) {
-			continue // emptied by compaction; it is deleted together with its successor
+			continue
 		}
+
+		// The size limit deletes a segment only if the remaining ones still reach that limit.
 		bySize := bytes > 0 && total-size >= bytes && i+1 < len(x.list)
 		byTime := age > 0 && size > 0 && p.age(now, elapsed) > age
-		if !bySize && !byTime || next > ceiling {
+		if (!bySize && !byTime) || next > ceiling {
 			break
 		}
 		total -= size
@@ -140,9 +168,11 @@ type retentionTrim struct {
 func (t *retentionTrim) run() error {
 	l := t.log
 	err := t.trimOp.run()
-	if t.done == nil || l.StartOffset() < t.to { // The trim was needless or void, or has failed.
+	// Nothing was deleted if the trim was never queued, or has failed before it was applied.
+	if t.done == nil || l.StartOffset() < t.to {
 		return err
 	}
+
 	o, event := l.opts(), "retention deleted records"
 	if o.Tiered {
 		event = "local retention deleted uploaded records"
@@ -166,42 +196,54 @@ func (l *Log) Trim(to batch.Offset) error { return (&trimOp{log: l, to: to}).run
 
 // trimOp is a Trim on its way through the commit log.
 type trimOp struct {
-	log    *Log
-	to     batch.Offset
-	async  bool // a queued trim to this offset is sufficient
-	resets *int // core.State.Resets when to was chosen, so that a Truncate or Restart voids the trim; nil skips the check
-	done   chan struct{}
+	log *Log
+	to  batch.Offset
+	// async is true if the caller does not wait, so that an earlier trim that is queued and reaches as far is sufficient.
+	async bool
+	// resets is the value of core.State.Resets when to was chosen, or nil to skip the check. After a Truncate or Restart,
+	// that offset may refer to other records, so the trim then does nothing.
+	resets *int
+	// done is closed when the trim is durable and applied. It is nil until the trim is queued.
+	done chan struct{}
 }
 
 // run returns when the trim is durable.
 func (t *trimOp) run() error {
 	l, to := t.log, t.to
+
+	// Only fully written segments can be deleted. If send finds batches below the offset that are still pending, write
+	// them and try again.
 	for {
 		sent, written, err := t.send()
-		if err != nil || !sent && written {
+		if err != nil || (!sent && written) {
 			return err
 		}
 		if sent {
 			break
 		}
-		if err := l.writePending(); err != nil { // only fully written segments can be deleted
+		if err := l.writePending(); err != nil {
 			return err
 		}
 	}
+
 	select {
 	case <-t.done:
 	case <-l.e.vol.Failed():
 		return l.e.Err()
 	}
+
+	// If no record remains, roll the active segment, so that it can be deleted too.
 	if to < l.FlushedEnd() {
 		return nil
 	}
 	return l.segments.rollEmpty(to)
 }
 
-// send queues the trim like an append. It therefore never follows a Drop, where recovery would take it for an entry of
-// a lost log, and the exclusive lock waits for it. send does nothing if the log already starts there, was reset
-// meanwhile, or is not yet written that far.
+// send queues the trim under the same conditions as an append. Its entry therefore never follows the log's Drop entry,
+// where recovery would take it for an entry of a lost log. The exclusive lock also waits for it.
+//
+// If send queues nothing and returns no error, written tells why. It is true if the trim is needless or the log was reset
+// meanwhile. It is false if the segments do not reach the offset yet, and the caller must write the pending batches.
 func (t *trimOp) send() (sent, written bool, err error) {
 	l := t.log
 	l.mu.Lock()
@@ -217,6 +259,8 @@ func (t *trimOp) send() (sent, written bool, err error) {
 	case t.to > l.core.Written:
 		return false, false, nil
 	}
+
+	// The trims of unlogged logs go through the commit log too, because no segment records the start offset.
 	t.done = make(chan struct{})
 	if err := l.e.committer.Enqueue(commit.Entry{Kind: commit.Trim, Log: l.id, Offset: t.to, Ref: t}); err != nil {
 		return false, false, l.e.commitError(err)
@@ -226,7 +270,8 @@ func (t *trimOp) send() (sent, written bool, err error) {
 	return true, true, nil
 }
 
-// apply makes the new start visible, once the frame at an LSN has made it durable.
+// apply makes the new start offset visible. The committing goroutine calls it once the trim's frame, which has the LSN
+// at, is flushed, so no reader sees a start offset that a crash could take back.
 func (t *trimOp) apply(at commit.LSN) {
 	l := t.log
 	l.mu.Lock()
@@ -234,7 +279,8 @@ func (t *trimOp) apply(at commit.LSN) {
 	l.ckpt.trimLSN = at
 	l.core.Trimmed(t.to)
 	l.state.Trim(l.core.Start)
-	l.segments.removeTrimmed() // the segments below the start are fully written
+	// send has checked that the segments below the start are fully written, so no pending batch refers to them.
+	l.segments.removeTrimmed()
 	if l.core.Idle() {
 		l.changed.Broadcast()
 	}
@@ -247,7 +293,8 @@ func (r replicaControl) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Sto
 // SetCompactAhead implements replicalog.Log.
 func (r replicaControl) SetCompactAhead(on bool) { r.l.replica.compactAhead.Store(on) }
 
-// capUploaded limits an offset below which retention or compaction may work.
+// capUploaded lowers end to the uploaded offset if the log is tiered, so that retention and compaction spare the records
+// that exist only locally.
 func (l *Log) capUploaded(end batch.Offset) batch.Offset {
 	if !l.opts().Tiered {
 		return end
@@ -255,7 +302,7 @@ func (l *Log) capUploaded(end batch.Offset) batch.Offset {
 	return min(end, batch.Offset(l.replica.uploaded.Load()))
 }
 
-// notUploaded returns a function that reports whether a batch is above the offset that is uploaded now.
+// notUploaded returns a function that reports whether a batch was not yet wholly uploaded when notUploaded was called.
 func (l *Log) notUploaded() func(batch.Batch) bool {
 	end := l.capUploaded(math.MaxInt64)
 	return func(b batch.Batch) bool { return b.NextOffset() > end }
@@ -303,7 +350,8 @@ func (r replicaControl) Deleted() Deleted {
 	return l.segments.deletedSoFar()
 }
 
-// deletedSoFar returns an empty range if the first segment has changed in another way. The caller holds mu.
+// deletedSoFar returns what trims have deleted. If that range does not end at the first segment, because something other
+// than a trim has replaced the segment, it returns an empty range. The caller holds mu.
 func (x *segmentList) deletedSoFar() Deleted {
 	first := x.l.core.Start
 	if len(x.list) > 0 {
@@ -319,7 +367,8 @@ func (x *segmentList) deletedSoFar() Deleted {
 func (r replicaControl) TrimmedSince(ms int64) bool {
 	l, corrupt := r.l, false
 	w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
-		corrupt = len(l.segments.list[0].corrupt) > 0 // the window would skip it
+		// The search skips corrupt ranges, whose records may have any timestamp.
+		corrupt = len(l.segments.list[0].corrupt) > 0
 		return s.FloorTime(ms), s.Base < l.core.Start && s.Newest().Time >= ms
 	})
 	if w.seg == nil {

@@ -20,12 +20,25 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
+// Compaction removes the records whose key has a newer record. Package compact decides which records go, and package logdir
+// replaces the files atomically. The code here schedules the rounds, and runs each under the log's maintenance lock:
+//
+//	planRound   chooses the offsets to compact
+//	compact     makes durable what recovery and the replicas must know before any record is removed
+//	mapKeys     finds the newest offset of each key
+//	cleanGroup  rewrites adjacent segments as one, and swaps that in; it runs for each group, oldest first
+//
+// A crash or an interruption may end a round between any two groups. That is safe because of their order: a tombstone or
+// marker is removed no earlier than the records that it deletes or aborts. The next round does the remaining work.
+
 // CleanerOptions configure compaction. Values below 1 act as 1.
 type CleanerOptions struct {
-	// how many logs are compacted at once; besides them, one that is small or has LogOptions.Reserve
-	Threads        int
-	MapBytes       int   // the most memory for the offset maps of all threads; a map exists only during a round
-	BytesPerSecond int64 // the limit on reads plus writes of all threads
+	// Threads is how many logs are compacted at once. An express lane takes one more that is small or has LogOptions.Reserve.
+	Threads int
+	// MapBytes is the most memory for the offset maps of all threads. A map exists only during a round.
+	MapBytes int
+	// BytesPerSecond limits the reads plus the writes of all threads.
+	BytesPerSecond int64
 }
 
 // SetCleaner replaces Options.CleanerBytes and Options.CleanBytesPerSecond, and the default of one thread. The rate
@@ -41,10 +54,11 @@ func (e *Engine) SetCleaner(o CleanerOptions) {
 type cleaners struct {
 	options atomic.Pointer[CleanerOptions]
 
-	mu    lock.Mutex // a leaf
+	mu    lock.Mutex // a leaf lock; guards queue
 	queue compact.Queue[*Log]
 }
 
+// add queues a log whose compaction is due.
 func (c *cleaners) add(l *Log, class compact.Class) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,12 +90,12 @@ func (x *pendingTasks) clean(c *compaction) {
 	if !x.l.locks.tryLock(core.MaintenanceLock, taskMaintain) {
 		return
 	}
-	now := maintenanceLock{x.l}
-	defer now.unlock()
-	now.reportCompaction(now.compact(c))
+	held := maintenanceLock{x.l}
+	defer held.unlock()
+	held.reportCompaction(held.compact(c))
 }
 
-// reportCompaction handles the result of a compaction.
+// reportCompaction handles the error of a round. Corruption stops only this log's compaction, but an I/O error fails the disk.
 func (c maintenanceLock) reportCompaction(err error) {
 	l := c.l
 	switch {
@@ -91,13 +105,12 @@ func (c maintenanceLock) reportCompaction(err error) {
 	case errors.Is(err, ErrCorrupt), errors.Is(err, segment.ErrCorrupt), errors.Is(err, ErrClosed):
 		l.e.o.Logger.Warn("compaction stopped", "log", l.name, "err", err)
 	default:
-		// after a transient error, the next retention check retries
+		// After a transient error, the next retention check requests the round again.
 		_ = l.e.vol.Classify(fmt.Errorf("compaction of %s: %w", l.name, err))
 	}
 }
 
-// compaction is the memory of one round, which is released with it. Package logdir describes how compacted files replace
-// the originals.
+// compaction holds the offset map and the buffers of one round, so that their memory is released when the round ends.
 type compaction struct {
 	mapBytes int // 0: the default
 	cleaner  *compact.Cleaner
@@ -105,7 +118,7 @@ type compaction struct {
 	out      []byte
 }
 
-// compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
+// compact runs one round, if one is due. An error ends the round, and the caller passes it to reportCompaction.
 func (x maintenanceLock) compact(c *compaction) error {
 	l, o := x.l, x.l.opts()
 	r, err := x.planRound()
@@ -114,24 +127,36 @@ func (x maintenanceLock) compact(c *compaction) error {
 	}
 	defer release(r.list)
 	plan, list, segs, now := r.Plan, r.list, r.segs, r.nowMs
-	if err := l.raiseErased(ErasedOffsets{}); err != nil { // as in Replica.skip
+
+	// Create the log's Erased record before a checkpoint marks the log as compacted. The next start would take a compacted
+	// log without that record for one of an older release, and assume that it has lost all its tombstones.
+	if err := l.raiseErased(ErasedOffsets{}); err != nil {
 		return err
 	}
-	// The checkpoint records that the log may have offset gaps, and makes everything below the active segment durable.
+
+	// A checkpoint must precede the first swap. It records that the log may have offset gaps, which would otherwise count as
+	// corruption. It syncs the newer records, so that a crash cannot lose them once the older ones are gone. It also moves
+	// the log's replay past the segments that will be replaced.
 	l.mu.Lock()
 	l.ckpt.compacted = true
-	// the last snapshot may end in a segment that is about to be replaced
+	// Request a new snapshot too, because the last one may end in one of those segments.
 	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, overdueSnapshotBytes)
 	l.mu.Unlock()
 	if err := l.e.checkpoints.awaitLog(l); err != nil {
 		return err
 	}
-	if l.replica.replicated { // or after a crash it might truncate the records that have replaced committed ones
+
+	// The high watermark must be durable as well. With an older one, the replica might truncate after a crash the very
+	// records that have replaced committed ones.
+	if l.replica.replicated {
 		if err := l.e.watermarks.write(); err != nil {
 			return err
 		}
 	}
-	if c.cleaner, err = compact.New(compact.Options{MapBytes: c.mapBytes}); err != nil {
+
+	// Map the keys, and record how far the round reaches before it removes anything (erased.X1).
+	c.cleaner, err = compact.New(compact.Options{MapBytes: c.mapBytes})
+	if err != nil {
 		return err
 	}
 	err = c.cleaner.Begin(compact.Round{
@@ -147,6 +172,7 @@ func (x maintenanceLock) compact(c *compaction) error {
 	if err != nil {
 		return err
 	}
+
 	for _, g := range compact.Group(segs, c.cleaner.Mapped(), o.SegmentBytes) {
 		i := slices.IndexFunc(list, func(p *logSegment) bool { return p.seg.Base == g[0].Base })
 		if err := x.cleanGroup(c, list[i:i+len(g)]); err != nil {
@@ -155,6 +181,9 @@ func (x maintenanceLock) compact(c *compaction) error {
 		// Until the new segment has a seal, recovery cannot tell the gap at its end from lost records.
 		x.seal()
 	}
+
+	// The range counts as clean only now that every group is swapped. If a crash comes before the next checkpoint, a later
+	// round merely compacts it again.
 	l.mu.Lock()
 	l.ckpt.cleaned = c.cleaner.Mapped()
 	l.mu.Unlock()
@@ -172,10 +201,12 @@ func (x maintenanceLock) compact(c *compaction) error {
 // plannedRound is a round of compaction. It holds a reference to each segment of list.
 type plannedRound struct {
 	compact.Plan
-	list  []*logSegment
-	segs  []compact.Segment
-	nowMs int64 // by SteadyTime
-	lagMs int64 // how far that is behind LatestTime; new delete horizons add it
+	list []*logSegment
+	segs []compact.Segment
+	// nowMs is the time of the round, by SteadyTime. lagMs is how far that is behind LatestTime. New delete horizons add
+	// the lag, so that they do not pass at once when a clock jump is accepted.
+	nowMs int64
+	lagMs int64
 }
 
 // planRound returns the round that is due, or nil, and updates the backlog. The caller must release the round's list.
@@ -185,17 +216,20 @@ func (x maintenanceLock) planRound() (*plannedRound, error) {
 		x.setBacklog(0)
 		return nil, nil
 	}
+
 	steady := l.e.vol.SteadyTime()
 	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
 	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(),
 		MaxLagMs: o.MaxCompactionLag.Milliseconds()}
 	cleaned, stable := x.bounds()
+	// Only the maximum lag depends on the age of a segment's oldest record, which takes a read.
 	if o.MaxCompactionLag > 0 {
 		if err := readOldestTimes(list, segs, cleaned); err != nil {
 			release(list)
 			return nil, err
 		}
 	}
+
 	plan, due := compact.Choose(segs, cleaned, stable, policy, steady.UnixMilli())
 	if !due {
 		release(list)
@@ -206,24 +240,33 @@ func (x maintenanceLock) planRound() (*plannedRound, error) {
 	return &plannedRound{plan, list, segs, steady.UnixMilli(), max(l.e.vol.LatestTime().Sub(steady).Milliseconds(), 0)}, nil
 }
 
-// cleanable acquires and returns the segments, with their descriptions for package compact. Unsealed segments count as
-// active, and so does the one that checkpoints refer to. That is the last nonempty one, unless it is sealed.
-// Then the checkpoint that begins a round refers to its successor.
+// cleanable acquires and returns all segments, with their descriptions for package compact. It describes as active those
+// that a round must not rewrite: the unsealed ones, the corrupt ones, and the one that checkpoints name as the log's end,
+// with its successors.
 func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list []*logSegment, segs []compact.Segment) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
+	// A checkpoint normally names the last nonempty segment, and replay starts there.
 	last := 0
 	for i, p := range l.segments.list {
 		if p.seg.Size() > 0 {
 			last = i
 		}
 	}
+
+	// A log that gets no more appends could then never compact that segment. If it is sealed, make checkpoints name its
+	// empty successor instead. The checkpoint that begins the round must first sync the successor's file and name.
 	if all := l.segments.list; last+1 < len(all) && all[last].seg.Sealed() {
-		if last++; !all[last].anchor {
-			all[last].anchor, all[last].dirty, l.ckpt.dirDirty = true, true, true // its file must be durable first
+		last++
+		if !all[last].anchor {
+			all[last].anchor = true
+			all[last].dirty = true
+			l.ckpt.dirDirty = true
 		}
 	}
+
 	for i, p := range l.segments.list {
 		next := l.core.Written
 		if i+1 < len(l.segments.list) {
@@ -234,7 +277,7 @@ func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list [
 		newest := now.Add(-p.age(now, elapsed)).UnixMilli()
 		segs = append(segs, compact.Segment{
 			Base: p.seg.Base, Next: next, SizeBytes: p.seg.Size(), OldestMs: newest, NewestMs: newest,
-			Active: i >= last || len(p.corrupt) > 0 || p.seg.Size() > 0 && !p.seg.Sealed(),
+			Active: i >= last || len(p.corrupt) > 0 || (p.seg.Size() > 0 && !p.seg.Sealed()),
 		})
 	}
 	return list, segs
@@ -288,6 +331,8 @@ func (x maintenanceLock) setBacklog(bytes int64) {
 	l.tasks.backlog.bytes = bytes
 }
 
+// keepsProducer reports whether the header of the batch that ends at last must stay, because its producer's state could not
+// be rebuilt without it.
 func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) bool {
 	l := x.l
 	l.mu.Lock()
@@ -295,6 +340,7 @@ func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) b
 	return l.state.Producers.Needs(id, last, l.replica.ceiling(&l.core))
 }
 
+// tracksProducer reports whether the log still has a producer's state.
 func (x maintenanceLock) tracksProducer(id batch.ProducerID) bool {
 	x.l.mu.Lock()
 	defer x.l.mu.Unlock()
@@ -319,13 +365,14 @@ func (x maintenanceLock) abortedEntries() (all [][]txn.Aborted) {
 	return all
 }
 
-// keepsDeletes returns a function that reports whether another copy may still need a batch's tombstones or marker. It
-// looks at the replicas each time: a replica that is added during a long round starts over after each removal.
+// keepsDeletes returns a function that reports whether a replica or the tiered storage may still need a batch's tombstones
+// or marker. The function reads the replicas' progress on each call. Otherwise a replica that is added during a long round
+// would have to start over after each removal.
 func (x maintenanceLock) keepsDeletes() func(batch.Batch) bool {
 	replica, notUploaded := &x.l.replica, x.l.notUploaded()
 	return func(b batch.Batch) bool {
 		record, _ := replicaOf(x.l).Erased()
-		return replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.everywhere.Load())) || notUploaded(b)
+		return (replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.everywhere.Load()))) || notUploaded(b)
 	}
 }
 
@@ -338,8 +385,10 @@ func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact
 		more := true
 		err := c.batches(p, x.limiter(pace.Compaction), func(b batch.Batch) (bool, error) {
 			var err error
-			if more, err = c.cleaner.Map(b); errors.Is(err, compact.ErrUnreadable) {
-				err = nil // the batch is kept unchanged
+			more, err = c.cleaner.Map(b)
+			// The round keeps a batch unchanged if it cannot decode its records.
+			if errors.Is(err, compact.ErrUnreadable) {
+				err = nil
 			}
 			return more, err
 		})
@@ -354,8 +403,9 @@ func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact
 func (x maintenanceLock) cleanGroup(c *compaction, group []*logSegment) error {
 	l := x.l
 	if !l.segments.has(group[0]) {
-		return x.trimmed(group)
+		return x.skipTrimmed(group)
 	}
+
 	w, err := x.writeCleaned(c, group)
 	if err != nil {
 		return err
@@ -363,19 +413,24 @@ func (x maintenanceLock) cleanGroup(c *compaction, group []*logSegment) error {
 	l.e.count.cleanedIn.Add(w.stats.Bytes)
 	l.e.count.cleanedOut.Add(w.stats.KeptBytes)
 	l.e.count.recordsCleaned.Add(w.stats.Records - w.stats.KeptRecords)
+
+	// If the new file equals the only segment that it would replace, keep that segment and its seal.
 	if len(group) == 1 && w.size == group[0].seg.Size() && w.stats.Rewritten == 0 {
-		return l.dir.DropCleaned(group[0].seg.Base) // nothing to gain
+		return l.dir.DropCleaned(group[0].seg.Base)
 	}
+
+	// Record the removals before the swap (erased.X1). After a crash in between, the record overstates them, which at worst
+	// makes a replica copy the log again. In the other order, a replica could miss a tombstone unnoticed.
 	if err := l.raiseErased(ErasedOffsets{Deletes: w.stats.DeletesEnd, Producers: w.stats.ExpiredEnd}); err != nil {
 		return errors.Join(err, l.dir.DropCleaned(group[0].seg.Base))
 	}
 	return x.swap(group, &w)
 }
 
-// trimmed handles a group whose first segment was trimmed away, or whose log is closed. It returns errInterrupted
-// unless the whole group was trimmed: if the round continued, the remainder would count as clean, and later tombstones
-// and markers would be removed.
-func (x maintenanceLock) trimmed(group []*logSegment) error {
+// skipTrimmed handles a group whose first segment was trimmed away, or whose log is closed. It lets the round continue only
+// if the whole group was trimmed, and otherwise returns errInterrupted. The rest of the group would count as clean, so the
+// round would remove later tombstones and markers although the records that they delete or abort remain.
+func (x maintenanceLock) skipTrimmed(group []*logSegment) error {
 	if x.l.locks.closed() || x.l.segments.has(group[len(group)-1]) {
 		return errInterrupted
 	}
@@ -390,12 +445,15 @@ type cleaned struct {
 	markers []batch.Offset // transaction markers that were removed
 }
 
+// writeCleaned writes the records that a group keeps to a temporary file, and syncs that, because the swap deletes the
+// originals. The next start removes a temporary file that a crash has left.
 func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cleaned, err error) {
 	l := x.l
 	f, err := l.dir.CreateCleaned(group[0].seg.Base)
 	if err != nil {
 		return w, err
 	}
+
 	flush := func() error {
 		if len(c.out) == 0 {
 			return nil
@@ -403,7 +461,8 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		if err := x.limiter(pace.Compaction)(len(c.out)); err != nil {
 			return err
 		}
-		if err := l.e.vol.CheckSpace(int64(len(c.out)), l.opts().reclaimUse()); err != nil { // only what is kept must fit
+		// Space is checked for each write, so that only what the round keeps must fit on a nearly full disk.
+		if err := l.e.vol.CheckSpace(int64(len(c.out)), l.opts().reclaimUse()); err != nil {
 			return err
 		}
 		err := disk.WriteVecUncached(f, [][]byte{c.out}, w.size)
@@ -412,6 +471,7 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		c.out = c.out[:0]
 		return err
 	}
+
 	c.out = c.out[:0]
 	for _, p := range group {
 		if err != nil {
@@ -419,8 +479,9 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 		}
 		err = x.checkCorrupt(p, c.batches(p, x.limiter(pace.Compaction), func(b batch.Batch) (bool, error) {
 			out, st, err := c.cleaner.Clean(c.out, b)
+			// Clean has copied the batch unchanged if it cannot decode its records.
 			if errors.Is(err, compact.ErrUnreadable) {
-				err = nil // the batch was copied unchanged
+				err = nil
 			}
 			c.out = out
 			w.stats.Add(st)
@@ -436,15 +497,21 @@ func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cle
 	if err == nil {
 		err = flush()
 	}
+
+	// The file inherits the group's modification time. Otherwise records without timestamps would look newer after a
+	// restart, and retention would keep them longer.
 	if err == nil {
-		if _, written, dated := group[len(group)-1].seg.Times(); dated == nil {
-			// otherwise records without timestamps look newer after a restart, and are kept longer
+		if _, written, timesErr := group[len(group)-1].seg.Times(); timesErr == nil {
 			_ = disk.SetModified(f, written)
 		}
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		_ = l.dir.DropCleaned(group[0].seg.Base) // it may hold part of the reserve; the next attempt or start tries again
+
+	// Remove an incomplete file at once, because it may occupy a part of the reserve. If that fails, the next round or the
+	// next start removes it.
+	err = errors.Join(err, f.Close())
+	if err != nil {
+		_ = l.dir.DropCleaned(group[0].seg.Base)
 	}
 	return w, err
 }
@@ -456,22 +523,29 @@ func (x maintenanceLock) swap(group []*logSegment, w *cleaned) error {
 	if err != nil {
 		return err
 	}
+
+	// While the segment-list lock is held, a trim removes no segment from the list, and no trimmed file is deleted.
 	t, err := x.lockSegmentList()
 	if err != nil {
 		return errors.Join(err, p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base))
 	}
 	defer t.unlock()
-	// trimmed away: the compacted file's new name may belong to a file that is about to be deleted
+	// A trim may have removed the first segment before that. Its file then awaits deletion by name, and the compacted file
+	// would be deleted in its place.
 	if !l.segments.has(group[0]) {
-		return cmp.Or(errors.Join(p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base)), x.trimmed(group))
+		return cmp.Or(errors.Join(p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base)), x.skipTrimmed(group))
 	}
-	var behind []batch.Offset
+
+	var following []batch.Offset
 	for _, old := range group[1:] {
-		behind = append(behind, old.seg.Base)
+		following = append(following, old.seg.Base)
 	}
-	if counts, err := l.dir.Swap(l.e.vol, group[0].seg.Base, behind, l.locks.closed); err != nil {
+	pastCommitPoint, err := l.dir.Swap(l.e.vol, group[0].seg.Base, following, l.locks.closed)
+	if err != nil {
+		// The next start completes a swap that has passed its commit point. Until then the list does not match the files,
+		// so no trim may delete any of them.
 		l.mu.Lock()
-		l.segments.frozen = counts
+		l.segments.frozen = pastCommitPoint
 		l.mu.Unlock()
 		return errors.Join(err, p.seg.Release())
 	}
@@ -486,9 +560,12 @@ func (x maintenanceLock) openCleaned(group []*logSegment, w *cleaned) (*logSegme
 	if err != nil {
 		return nil, err
 	}
+
+	// Index the file piece by piece, so that a request for the exclusive lock can interrupt the scan.
 	p, limit := newLogSegment(l, fresh), x.limiter(pace.Seal)
 	for _, end := range w.pieces {
-		if err = limit(0); err == nil {
+		err = limit(0)
+		if err == nil {
 			_, err = fresh.Scan(end, p.noteLast)
 		}
 		if err != nil {
@@ -496,7 +573,9 @@ func (x maintenanceLock) openCleaned(group []*logSegment, w *cleaned) (*logSegme
 		}
 	}
 	fresh.SetAllocated(w.size)
-	for _, old := range group { // sealed, so their entries are constant
+
+	// Keep the aborted transactions whose markers remain. The old segments are sealed, so reading their entries needs no lock.
+	for _, old := range group {
 		for _, a := range old.seg.Aborted().Entries() {
 			if _, gone := slices.BinarySearch(w.markers, a.Last); !gone {
 				fresh.Aborted().Add(a)
@@ -512,14 +591,19 @@ func (t segmentListLock) replace(group []*logSegment, p *logSegment) error {
 	l.mu.Lock()
 	i := slices.Index(l.segments.list, group[0])
 	p.touched = group[len(group)-1].touched
-	l.ckpt.sinceSnapshot++ // until it is sealed, only a snapshot records its aborted transactions
+	// Until the segment is sealed, only a snapshot can record its aborted transactions. A clean shutdown writes one only if
+	// this count is not zero.
+	l.ckpt.sinceSnapshot++
 	l.segments.list = slices.Replace(slices.Clone(l.segments.list), i, i+len(group), p)
 	l.recent.Clear()
 	l.mu.Unlock()
+
+	// The swap has renamed the later segments for deletion. The compacted file has taken the name of the first one, whose
+	// file therefore disappears with its last reader.
 	for _, old := range group[1:] {
 		l.ckpt.retire(old.seg)
 	}
-	return group[0].seg.Release() // the swap took its name, so the file disappears with the last reader
+	return group[0].seg.Release()
 }
 
 // scanAhead is how many bytes of a segment are read at once.
@@ -528,9 +612,13 @@ const scanAhead = 1 << 20
 // batches calls f with each verified batch of a sealed segment, in order, until f returns false. The batch is valid only during
 // the call.
 func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
-	size := p.seg.Size()              // constant, since the segment is sealed
-	in := p.scan(p.sums(), cold.Keep) // a round reads twice
+	// The segment is sealed, so reading its size needs no lock.
+	size := p.seg.Size()
+	// A round reads the dirty segments twice, to map their keys and to rewrite them, so their pages should stay cached.
+	in := p.scan(p.sums(), cold.Keep)
 	defer in.close()
+
+	// Each read starts at a batch, and covers at least need bytes, so that even a batch larger than scanAhead arrives whole.
 	for pos, need := int64(0), int64(0); pos < size; {
 		if need > size-pos {
 			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
@@ -540,17 +628,23 @@ func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batc
 			return err
 		}
 		var err error
-		if c.buf, err = in.appendTo(c.buf[:0], pos, pos+n); err != nil {
+		c.buf, err = in.appendTo(c.buf[:0], pos, pos+n)
+		if err != nil {
 			p.quarantineError(err)
 			return asCorrupt(err)
 		}
+
 		used, more, err := eachBatch(c.buf, f)
 		if err != nil || !more {
 			return err
 		}
+
+		// The buffer may end inside a batch. If it has that batch's header, the next read can cover the whole batch.
+		pos += used
 		need = batch.HeaderSize
-		if pos += used; int64(len(c.buf))-used >= batch.HeaderSize {
-			if need, err = batch.SizeOf(c.buf[used:]); err != nil {
+		if int64(len(c.buf))-used >= batch.HeaderSize {
+			need, err = batch.SizeOf(c.buf[used:])
+			if err != nil {
 				return err
 			}
 		}

@@ -12,18 +12,21 @@ import (
 	"github.com/streambus/streambus/engine/timing"
 )
 
+// Engine.Stats collects the statistics of all components. The smaller methods after it return single values more cheaply.
+
 // Stats holds counters since Open, which only grow, and current sizes.
 type Stats struct {
 	Logged, Unlogged Committed // Fsync logs; the others
-	QueueLimitBytes  int64     // of each committer; Append waits beyond it
+	QueueLimitBytes  int64     // for each committer; Append waits beyond it
 
 	BehindBytes, BehindLimitBytes int64 // acknowledged but not yet in segments; commits wait beyond the limit
 	ReplayBytes                   int64 // commit-log bytes since the last checkpoint, which crash recovery would read
-	CommitRoomBytes               int64 // that the commit log can take before commits wait for a checkpoint
+	CommitRoomBytes               int64 // free commit-log bytes; without any, commits wait for a checkpoint
 
 	BehindBusy time.Duration // time that the one write-behind goroutine has spent writing
 
-	DirectBytes, BufferedOnceBytes int64 // of Logged.Bytes: written to segments only, by direct I/O and through the page cache
+	// These parts of Logged.Bytes were written only to the segments, by direct I/O and through the page cache respectively.
+	DirectBytes, BufferedOnceBytes int64
 
 	Decisions  Decisions
 	Disk       DiskStatus
@@ -37,15 +40,16 @@ type Stats struct {
 
 	ClockJump time.Duration // how far the wall clock is ahead of the time that retention has accepted; negative if behind
 
-	SetAsideBytes int64 // in all Copies
-	LastCopies    int   // of them
+	// SetAsideBytes is the size of all copies in set-aside/. LastCopies counts those in the state enginectl.LastCopy.
+	SetAsideBytes int64
+	LastCopies    int
 
 	Checkpoints    int64
 	LastCheckpoint time.Time // zero if none since Open
 
 	Compactions                int64         // compaction rounds, each of one log
 	CompactedIn, CompactedOut  int64         // bytes read and kept
-	CompactedRecords           int64         // removed
+	CompactedRecords           int64         // records removed
 	CompactionBacklogBytes     int64         // dirty bytes of the logs whose compaction is due or running
 	CompactionBacklogAge       time.Duration // the longest that one of them has been due
 	Scrubs, ScrubbedBytes      int64         // complete passes, and bytes read
@@ -54,14 +58,14 @@ type Stats struct {
 	FullRefusals               int64         // appends rejected with ErrFull
 	ScarceRefusals             int64         // appends rejected with ErrResourceExhausted
 	FreeBytes, ReserveBytes    int64         // free space of the file system, or -1 if unknown; Options.ReserveBytes
-	CacheBytes, ScrubPerSecond int64         // limits
-	Failed                     bool          // E4
+	CacheBytes, ScrubPerSecond int64         // Options.CacheBytes and Options.ScrubBytesPerSecond
+	Failed                     bool          // whether the disk has failed (E4)
 }
 
 // Committed holds one committer's totals since Open, and its queue size.
 type Committed struct {
 	Groups, Batches, Bytes uint64
-	// time to write and sync a group; for an unlogged group, to write it to the page cache
+	// Flush holds the times to write and sync a group, or to write an unlogged group to the page cache.
 	Flush       timing.Snapshot
 	QueuedBytes int64
 	Busy        time.Duration // time to flush and publish all groups, one at a time
@@ -83,10 +87,12 @@ type Decisions struct {
 
 // Background holds the totals of one kind of background I/O since Open.
 type Background struct {
-	Task        string
-	Bytes       int64
-	UrgentBytes int64         // of Bytes: not paced, because a resource was short or a caller waited
-	Delayed     time.Duration // how long the pacer made it wait
+	Task  string
+	Bytes int64
+	// UrgentBytes is the part of Bytes that was not paced, because a resource was short or a caller waited.
+	UrgentBytes int64
+	// Delayed is how long the pacer has made the task wait.
+	Delayed time.Duration
 }
 
 // Stats returns current statistics, at the cost of a lock for each log and one system call. Any goroutine may call it,
@@ -100,8 +106,8 @@ func (e *Engine) Stats() Stats {
 		BehindBusy:  time.Duration(e.writeBehind.busy.Load()),
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),
-		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), FullRefusals: e.count.full.Load(),
-		ScarceRefusals: e.count.scarce.Load(), Repaired: e.count.repaired.Load(),
+		Scrubs: e.count.scrubs.Load(), ScrubbedBytes: e.count.scrubbed.Load(), Repaired: e.count.repaired.Load(),
+		FullRefusals: e.count.refusedFull.Load(), ScarceRefusals: e.count.refusedExhausted.Load(),
 		ReserveBytes: e.o.ReserveBytes, CacheBytes: max(e.o.CacheBytes, 0), ScrubPerSecond: e.o.ScrubBytesPerSecond,
 		Failed: e.Err() != nil, SmallCacheUsed: e.cache.Used(), LargeCacheUsed: e.large.Used(),
 		CachedReads: e.count.cachedReads.Load(), FileReads: e.count.fileReads.Load(),
@@ -111,6 +117,7 @@ func (e *Engine) Stats() Stats {
 			DelayedGroups: logged.Delayed, WriteTwiceLimit: e.committer.Disk().TwiceLimit(), LinkedSyncs: logged.LinkedSyncs,
 		},
 	}
+
 	s.ClockJump = e.Clock().Jump()
 	for _, c := range e.Control().Copies() {
 		s.SetAsideBytes += c.Bytes
@@ -124,6 +131,7 @@ func (e *Engine) Stats() Stats {
 	if at := e.count.lastCheckpoint.Load(); at != 0 {
 		s.LastCheckpoint = time.Unix(0, at)
 	}
+
 	e.writeBehind.mu.Lock()
 	s.BehindBytes = e.writeBehind.bytes
 	e.writeBehind.mu.Unlock()
@@ -131,13 +139,17 @@ func (e *Engine) Stats() Stats {
 		s.Logs++
 		l.segments.count(&s)
 	}
+
+	// An error only makes the free space unknown here. Handling a failed disk is left to the write path.
 	var err error
-	if s.FreeBytes, err = e.o.FS.Free(e.o.Dir); err != nil || s.FreeBytes == disk.Unlimited {
-		s.FreeBytes = -1 // the write path handles an error
+	s.FreeBytes, err = e.o.FS.Free(e.o.Dir)
+	if err != nil || s.FreeBytes == disk.Unlimited {
+		s.FreeBytes = -1
 	}
 	return s
 }
 
+// count adds the log's segments and its compaction backlog to s.
 func (x *segmentList) count(s *Stats) {
 	l := x.l
 	l.mu.Lock()
@@ -185,7 +197,10 @@ func (x *housekeeper) recountCorruption() {
 	for _, l := range e.catalog.open() {
 		l.segments.count(&s)
 	}
-	if e.count.corrupt.CompareAndSwap(was, int64(s.Damaged)) && was > 0 && s.Damaged == 0 {
+
+	// If the count has changed meanwhile, this pass may have missed that change, so leave the count to the next one.
+	updated := e.count.corrupt.CompareAndSwap(was, int64(s.Damaged))
+	if updated && was > 0 && s.Damaged == 0 {
 		e.o.Logger.Info("no corrupt records remain", "dir", e.o.Dir)
 	}
 }
@@ -199,7 +214,7 @@ type counters struct {
 	placedFrom                         atomic.Int64 // the threshold of the last group
 	cachedReads, fileReads             atomic.Int64
 	openSegments                       atomic.Int64
-	full, scarce                       atomic.Int64
+	refusedFull, refusedExhausted      atomic.Int64 // appends
 	corrupt                            atomic.Int64 // corrupt ranges at the last retention check, plus those found since
 	repaired                           atomic.Int64
 }
@@ -208,8 +223,8 @@ type counters struct {
 func (c *counters) countRefusal(err error) {
 	switch {
 	case errors.Is(err, ErrFull):
-		c.full.Add(1)
+		c.refusedFull.Add(1)
 	case errors.Is(err, ErrResourceExhausted):
-		c.scarce.Add(1)
+		c.refusedExhausted.Add(1)
 	}
 }
