@@ -16,8 +16,8 @@
 // All logs share one write-ahead log, the commit log. Each group commit appends one frame to it.
 //
 //	caller's goroutine            committing goroutine            segment writer
-//	 Append: copy the
-//	  batch to a cache;
+//	 Append: cache or
+//	  borrow the batch;
 //	  check sequence and space,
 //	  stamp offsets, queue  ───▶   take a group, write large
 //	                                portions to their segments,
@@ -27,20 +27,26 @@
 //	                                      …                        pending, or after a second: write it
 //	                                                               to the segment (page cache)
 //
-// The checkpoint goroutine awaits pending batches, syncs the segments written since the last checkpoint, writes the
-// checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
-// scrub, and write dirty pages back (checkpoint_writeback.go). One pacer (internal/pace) spreads their I/O over time.
+// A log's batches in a group are its portion. A large portion is normally placed (write_place.go): written once, straight
+// to its segment, by direct I/O if available. The frame then holds only its batch headers. Every other batch is in the
+// frame, and reaches the disk a second time in two steps:
 //
-// A log's batches in a group are its portion. A large portion is placed (write_place.go): written once, straight to its
-// segment, by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
+//	write-behind  The engine writes the batch from memory to its segment, in the page cache (write_behind.go). Until
+//	              then the batch is pending. An operation that needs it in the file, such as a large read, a Trim or a
+//	              Truncate, writes it at once. Logs without pending batches cost nothing.
+//	write-back    The engine sends the segment's dirty pages to the disk (checkpoint_writeback.go).
 //
-// Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
-// (write_behind.go). Operations that need it in the file (a large read, Trim, Truncate) write it first (write_behind.go).
-// Logs without pending batches cost nothing.
+// A checkpoint writes the pending batches, syncs the segments written since the last one, records their ends, and
+// recycles commit-log files. Other goroutines seal rolled segments, compact logs, apply retention and scrub. One pacer
+// (internal/pace) spreads all this background I/O over time.
 //
 // That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second
 // committer writes their batches to the segments and then reports them. Recovery keeps what reached the disk, up to the
 // first incomplete batch.
+//
+// # The read path
+//
+// Log.Read tries an ordered list of sources (read.go).
 //
 // The newest batches are cached in memory (internal/tail): small ones so that tail reads need no system call, and those
 // that bypassed the page cache so that they need no disk read. What no cache has is read into the engine's own memory,
@@ -54,20 +60,24 @@
 // engine/enginectl/replicalog is the view of a log that replication uses:
 //
 //	Fence             rejects appends from older leader epochs
-//	Read              lets a follower read, from memory, batches that the leader is still flushing (replica.go)
+//	Read              lets a follower read, from memory, batches that the leader is still flushing
 //	Receive           appends the leader's batches unchanged; compaction on the leader may have left offset gaps
-//	Log.Truncate      removes the batches that the new leader does not have
-//	Restart           empties the log and starts it at an offset, such as a leader's start above its end.
-//	                  RestartWith also adopts the leader's ProducerSnapshot
-//	SetHighWatermark  bounds retention, compaction and snapshots. The high watermark is checkpointed, and
-//	                  HighWatermark is a lower bound after a restart (replica_watermark.go)
-//	                  Suspect says that recovery may have discarded acknowledged records (replica_watermark.go)
+//	Log.Truncate      removes the batches that the new leader does not have (log_truncate.go)
+//	Restart           empties the log and starts it at an offset, such as a leader's start above its end
+//	RestartWith       also adopts the leader's ProducerSnapshot
+//	SetHighWatermark  bounds retention, compaction and snapshots
+//	HighWatermark     is a lower bound of that after a restart (replica_watermark.go)
+//	Suspect           says that recovery may have discarded acknowledged records (replica_watermark.go)
 //	SetLeader         enables retention, which only a leader applies; a follower copies the leader's start (Trim)
 //	SetUploaded       bounds retention and compaction of a tiered log (retention.go)
 //	Repair, Salvage   restore corrupt ranges in place from other copies, and supply those (corruption.go)
 //	View              yields a digest of the effective contents, for comparison with other replicas (replica_digest.go)
+//	Erased            says which tombstones and markers compaction has removed (replica_erased.go)
 //	BeginInitialSync  starts the initial sync of an empty replica, which could miss tombstones permanently if
 //	                  its leader changed (replica_erased.go)
+//
+// Records that the broker removes without proof that another replica has them go to set-aside/ first
+// (replica_setaside.go, internal/setaside).
 //
 // # Invariants
 //
@@ -101,8 +111,8 @@
 //
 // A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's; a log's
 // staging mutex and that log's or the cache's; or a log's and one leaf (that of the commit queue, the write-behind
-// queue, a work queue or the volume). Under the race detector a third one panics (internal/lock). Longer work on a log
-// takes an operation lock (internal/core, log_locks.go), and waits only for things to its right:
+// queue, a work queue, the pacer or the volume). Under the race detector a third one panics (internal/lock). Longer
+// work on a log takes an operation lock (internal/core, log_locks.go), and waits only for things to its right:
 //
 //	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-behind lock ─▶ disk
 //
