@@ -203,7 +203,7 @@ func (x *checkpointState) snapshot(budget *snapshotBudget) []byte {
 		x.completed = completedSnapshot{l.core.Next, l.segments.list[len(l.segments.list)-1].snapshot(l.state.EncodeProducers())}
 		return x.takeCompleted()
 	case x.draft.at <= l.core.Written:
-		// The producer state includes unwritten batches, which a crash could lose, and no draft is waiting. markWritten
+		// The producer state includes pending batches, which a crash could lose, and no draft is waiting. markWritten
 		// completes this one when those batches are written.
 		x.draft = snapshotDraft{l.core.Next, l.state.EncodeProducers()}
 	}

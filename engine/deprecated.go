@@ -309,6 +309,6 @@ func (r Replica) ConfirmVerified() {
 		if r.log.l.EndOffset() < c.Required {
 			to = enginectl.KeptCopy
 		}
-		r.log.l.e.Control().SettleCopy(c.Dir, to)
+		r.log.l.e.Control().ResolveCopy(c.Dir, to)
 	}
 }

@@ -46,7 +46,7 @@ func TestDeprecatedReplicaNames(t *testing.T) {
 	if syncing, _ := r.InitialSync(5); syncing {
 		t.Error("Complete did not end the initial sync")
 	}
-	if r.Whole(true); l.replica.everywhere.Load() == 0 || l.replica.leads.Load() {
+	if r.Whole(true); l.replica.replicatedEnd.Load() == 0 || l.replica.leads.Load() {
 		t.Error("Whole did not act as SetFullISR")
 	}
 	if r.Leads(true); !l.replica.leads.Load() {

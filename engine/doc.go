@@ -100,19 +100,22 @@
 //	    never fail the disk. Above the checkpoint the commit log is authoritative. A placed batch has no copy
 //	    there, so recovery detects its corruption but does not repair it. A log whose directory is missing is
 //	    corrupt as a whole (internal/recovery): it keeps its end offset and never appears empty.
-//	E8  Whenever the power fails, data that Trim, Truncate or compaction removed stays removed, and the rest is intact.
+//	E8  Whenever the power fails, data that Log.Trim, Truncate or compaction removed stays removed, and the rest is
+//	    intact. A follower's Trim returns before it is durable, so a power cut may bring those records back.
 //	E9  Log.Stable and Log.Aborted together show a read_committed consumer exactly the committed records
 //	    (log_producers.go), even after a start from the segments alone.
-//	E10 The bytes of a Span of committed records never change, even after its Release, because a socket refers to the
-//	    pages that sendfile has queued. Deletion leaves them intact, and a truncation works on a copy of the file.
+//	E10 The bytes of a Span below a replica's high watermark never change, even after its Release, because a socket
+//	    refers to the pages that sendfile has queued. Deletion leaves them intact, and a truncation below the high
+//	    watermark works on a copy of the file. If that copy cannot be made, the truncation logs a warning and proceeds.
 //	    Bytes in memory are valid until Release, and afterwards only if Span.Loan has approved them.
 //
 // # Lock order
 //
-// A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's; a log's
-// staging mutex and that log's or the cache's; or a log's and one leaf (that of the commit queue, the write-behind
-// queue, a work queue, the pacer or the volume). Under the race detector a third one panics (internal/lock). Longer
-// work on a log takes an operation lock (internal/core, log_locks.go), and waits only for things to its right:
+// A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's or the
+// volume's; a log's staging mutex and that log's or the cache's; or a log's and one leaf (that of the commit queue, the
+// write-behind queue, a work queue, the pacer or the volume). Under the race detector a third one panics
+// (internal/lock). Longer work on a log takes an operation lock (internal/core, log_locks.go), and waits only for
+// things to its right:
 //
 //	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-behind lock ─▶ disk
 //
@@ -161,7 +164,7 @@
 //
 // # Compaction
 //
-// A compaction amends the checkpoint with the state of its own log, because replay must not meet a compacted segment,
+// A compaction normally amends the checkpoint with the state of its own log, because replay must not meet a compacted segment,
 // and a whole checkpoint grows with the number of logs.
 //
 // Logs are compacted in the order in which they became due. An express lane takes small and internal ones meanwhile,

@@ -33,7 +33,7 @@ import (
 // until released, and queued batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
 	for _, c := range e.copies.Of(name) {
-		e.Control().SettleCopy(c.Dir, enginectl.NoCopy)
+		e.Control().ResolveCopy(c.Dir, enginectl.NoCopy)
 	}
 	e.reservations.Release(name)
 	return e.drop(name, "")

@@ -370,8 +370,8 @@ const (
 	urgentPiece = 64 * writeBackPiece
 	// syncBytes is the least that the pacer charges for syncing a file or a directory, besides its dirty bytes.
 	syncBytes = writeBackPiece / 8
-	// A checkpoint spreads its syncs over the time in which appends fill 1/roomDivisor of the commit log's free space.
-	roomDivisor = 4
+	// A checkpoint spreads its syncs over the time in which appends fill 1/remainingDivisor of the commit log's free space.
+	remainingDivisor = 4
 	// pendingPoll is how often a checkpoint that waits for the segment writer checks its progress, and the urgency.
 	pendingPoll = 10 * time.Millisecond
 	// maxPendingWait is how long that checkpoint waits at most.

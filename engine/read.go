@@ -127,8 +127,8 @@ func (r readOp) fromPending() (Span, error) {
 	end := min(r.end, l.core.Flushed) // E3
 	var bytes []byte
 	var next batch.Offset
-	for i := range l.unwritten {
-		b := l.unwritten[i].b
+	for i := range l.pending {
+		b := l.pending[i].b
 		if b.NextOffset() <= r.from {
 			continue
 		}

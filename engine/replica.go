@@ -33,8 +33,8 @@ type replicaState struct {
 	follows atomic.Bool
 	// catchingUp is true while the replica is outside the ISR (SetCatchingUp).
 	catchingUp atomic.Bool
-	// everywhere is the offset below which every replica has the log (SetReplicatedEnd).
-	everywhere atomic.Int64
+	// replicatedEnd is the offset below which every replica has the log (SetReplicatedEnd).
+	replicatedEnd atomic.Int64
 	// high is the high watermark. The records below it are committed.
 	high atomic.Int64
 	// uploaded is the offset below which the records have a copy in tiered storage (SetUploaded).
@@ -71,7 +71,7 @@ func (r replicaControl) SetCatchingUp(on bool) { r.l.replica.catchingUp.Store(on
 func (r replicaControl) SetLeader(on bool) { r.l.replica.leads.Store(on) }
 
 // SetReplicatedEnd implements enginectl.Log.
-func (l logControl) SetReplicatedEnd(end batch.Offset) { l.replica.everywhere.Store(int64(end)) }
+func (l logControl) SetReplicatedEnd(end batch.Offset) { l.replica.replicatedEnd.Store(int64(end)) }
 
 // Cleaned implements replicalog.Log.
 func (r replicaControl) Cleaned() batch.Offset {
@@ -123,7 +123,7 @@ func (r replicaControl) ReceiveAsLeader(epoch batch.Epoch, b batch.Batch, own Ow
 	}
 
 	for {
-		_, err := appendOp{l: r.l, via: r.l.via(), epoch: epoch, verbatim: true}.run(b, own)
+		_, err := appendOp{l: r.l, via: r.l.committer(), epoch: epoch, verbatim: true}.run(b, own)
 		switch {
 		case err == errRerouted:
 			// SetOptions has moved the log to the other committer, which the next attempt uses.
@@ -346,7 +346,7 @@ func (a exclusiveLock) replaceAll(c truncation, producers *producer.Table) error
 type SendableObserver interface {
 	// Sendable reports that Replica.Read returns every record below end, although some are not flushed yet. It is
 	// called as the Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that
-	// is not Fsync, for batches that a follower receives, and when its cache has no room.
+	// is not Fsync, for batches that a follower receives, and when its cache has no space.
 	Sendable(end batch.Offset)
 }
 
@@ -362,8 +362,8 @@ type flushing struct {
 
 func (f *flushing) reset() { f.extents, f.epochs = f.extents[:0], f.epochs[:0] }
 
-// offer lets followers read a portion that is about to be flushed, if its log is a leader's.
-func (t *publisher) offer(s *portion, group []commit.Entry) {
+// makeSendable lets followers read a portion that is about to be flushed, if its log is a leader's.
+func (t *publisher) makeSendable(s *portion, group []commit.Entry) {
 	l := s.log
 	observer, ok := l.opts().Observer.(SendableObserver)
 	if !ok || !l.replica.replicated || l.replica.follows.Load() {

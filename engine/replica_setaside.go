@@ -361,9 +361,9 @@ func (e engineControl) ScanCopy(dir string, from, end batch.Offset, f func(batch
 	return setaside.Scan(logdir.Dir{FS: e.o.FS, Path: dir}, from, end, f)
 }
 
-// SettleCopy implements enginectl.Engine.
-func (e engineControl) SettleCopy(dir string, to enginectl.CopyState) {
-	e.sweepCopies(e.copies.Settle(dir, to)...)
+// ResolveCopy implements enginectl.Engine.
+func (e engineControl) ResolveCopy(dir string, to enginectl.CopyState) {
+	e.sweepCopies(e.copies.Resolve(dir, to)...)
 }
 
 // DeleteCopy implements enginectl.Engine.

@@ -56,7 +56,7 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 		dir, err := e.Control().RemoveLog("t-0", enginectl.Removal{Copy: enginectl.PendingCopy})
 		must(t, err)
 		for _, state := range []enginectl.CopyState{enginectl.PendingCopy, enginectl.LastCopy} {
-			e.Control().SettleCopy(dir, state)
+			e.Control().ResolveCopy(dir, state)
 			after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)))
 			all := after.Control().Copies()
 			if len(all) != 1 || all[0].Log != "t-0" || all[0].State != state || all[0].Committed.End != x.want.End ||
@@ -66,7 +66,7 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 			}
 			e, mem = after, after.o.FS.(*disk.Mem)
 		}
-		e.Control().SettleCopy(dir, enginectl.NoCopy)
+		e.Control().ResolveCopy(dir, enginectl.NoCopy)
 		if err := e.Drop("t-0"); !errors.Is(err, ErrNoLog) || e.Stats().LastCopies != 1 {
 			t.Errorf("%s: the last copy is deleted: %v", name, err)
 		}
@@ -312,7 +312,7 @@ func TestCopyLogCutAnywhere(t *testing.T) {
 		copied = err == nil
 		after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)))
 		_ = e.Close()
-		copies := slices.DeleteFunc(after.Control().Copies(), func(c enginectl.Copy) bool { return !c.State.Unsettled() })
+		copies := slices.DeleteFunc(after.Control().Copies(), func(c enginectl.Copy) bool { return !c.State.Unresolved() })
 		if copied && len(copies) != 1 {
 			t.Fatalf("the copies are %+v", copies)
 		}

@@ -102,7 +102,7 @@ func (e *Engine) Stats() Stats {
 	s := Stats{
 		Logged: committed(logged), Unlogged: committed(e.unlogged.Counts()), QueueLimitBytes: e.o.QueueBytes,
 		BufferedOnceBytes: e.count.buffered.Load(), DirectBytes: e.count.direct.Load(),
-		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered, CommitRoomBytes: logged.Room,
+		BehindLimitBytes: e.writeBehind.hard, ReplayBytes: logged.Uncovered, CommitRoomBytes: logged.Remaining,
 		BehindBusy:  time.Duration(e.writeBehind.busy.Load()),
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),

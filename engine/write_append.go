@@ -79,7 +79,7 @@ func (a appendOp) produce(b batch.Batch, own Owner) (Appended, error) {
 	}
 
 	for {
-		a.via = l.via()
+		a.via = l.committer()
 		at, err := a.run(b, own)
 		if err != errRerouted {
 			return at, err
@@ -162,7 +162,7 @@ func (a appendOp) queueAndUnlock(b batch.Batch, own Owner, sums *seal.Blocks) (a
 				return at, false, err
 			}
 		}
-		if a.via != l.via() {
+		if a.via != l.committer() {
 			return at, false, errRerouted
 		}
 

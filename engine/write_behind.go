@@ -19,7 +19,7 @@ import (
 // publisher.Flushed (write_publish.go). The writes go to the page cache and make nothing durable. Sending the dirty pages
 // to the disk is the next stage, write-back (checkpoint_writeback.go).
 //
-// Each log queues its pending batches in Log.unwritten, and Log.writePending writes them. The segment writer, one
+// Each log queues its pending batches in Log.pending, and Log.writePending writes them. The segment writer, one
 // goroutine for all logs, calls it when writeBehind says that a log is due. Any other goroutine that needs the batches
 // in the file calls it too. The log's write-behind lock lets one of them write at a time.
 
@@ -230,11 +230,11 @@ func (l *Log) writePendingBelow(end commit.LSN) error {
 	// Waiting for the lock also waits for the batches that another goroutine has taken from the queue and is writing.
 	l.mu.Lock()
 	w := l.locks.lockWriteBehind()
-	n := len(l.unwritten)
-	for n > 0 && l.unwritten[n-1].at >= end {
+	n := len(l.pending)
+	for n > 0 && l.pending[n-1].at >= end {
 		n--
 	}
-	batches := l.unwritten[:n]
+	batches := l.pending[:n]
 
 	// A failed disk is an error only if there is something to write.
 	var err error
@@ -249,8 +249,8 @@ func (l *Log) writePendingBelow(end commit.LSN) error {
 	}
 
 	// The queue moves to its second buffer, so that the committer can add batches while these are written without mu.
-	later := l.unwritten[n:]
-	l.unwritten = append(l.spare[:0], later...)
+	later := l.pending[n:]
+	l.pending = append(l.spare[:0], later...)
 	clear(later)
 	l.mu.Unlock()
 
@@ -283,7 +283,7 @@ func (w writeBehindLock) write(batches []pending) error {
 		}
 		if err := w.writeRun(batches[n].segment, batches[n:end]); err != nil {
 			l.mu.Lock()
-			l.unwritten = append(batches[n:len(batches):len(batches)], l.unwritten...)
+			l.pending = append(batches[n:len(batches):len(batches)], l.pending...)
 			l.mu.Unlock()
 			return l.e.vol.Classify(err)
 		}
@@ -321,7 +321,7 @@ func (w writeBehindLock) writeRun(p *logSegment, run []pending) error {
 	l.mu.Lock()
 	previous := p.touched
 	w.markWritten(p, run, p.seg.Append)
-	l.behind -= size
+	l.pendingBytes -= size
 	p.dirty = true
 	p.noteDirty(p.touched - previous)
 	l.mu.Unlock()
@@ -376,18 +376,18 @@ func (w writeBehindLock) markWritten(p *logSegment, run []pending, add func(h ba
 // discard releases pending batches that will never be written. The log is closed, and the caller holds its lock.
 func (w writeBehindLock) discard() {
 	l, bytes := w.l, int64(0)
-	for i := range l.unwritten {
-		b := l.unwritten[i].b
+	for i := range l.pending {
+		b := l.pending[i].b
 		bytes += int64(len(b))
 		// The batch counts as flushed, because the committer still reports it to the observer.
 		l.core.Flush(max(l.core.Flushed, b.NextOffset()))
-		if own := l.unwritten[i].own; own != nil {
+		if own := l.pending[i].own; own != nil {
 			own.Release()
 		}
 	}
 
-	l.unwritten, l.spare = nil, nil
-	l.behind = 0
+	l.pending, l.spare = nil, nil
+	l.pendingBytes = 0
 	l.e.writeBehind.release(l, bytes)
 }
 

@@ -47,7 +47,7 @@ func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (commit.Pl
 				placed++
 			}
 		}
-		t.offer(s, group)
+		t.makeSendable(s, group)
 	}
 	return commit.Placement{Portions: placed, Syncs: t.syncs}, nil
 }

@@ -263,8 +263,8 @@ func (t *publisher) addPending(s *portion, group []commit.Entry, at commit.LSN) 
 		}
 		l.recent.Add(recentEntry(entry, ref))
 		l.state.Epochs.Add(b.LeaderEpoch(), base)
-		l.unwritten = append(l.unwritten, pending{b: b, segment: entry.Ref.(*logSegment), own: own, at: at})
-		l.behind += int64(len(b))
+		l.pending = append(l.pending, pending{b: b, segment: entry.Ref.(*logSegment), own: own, at: at})
+		l.pendingBytes += int64(len(b))
 	}
 }
 

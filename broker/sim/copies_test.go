@@ -102,7 +102,7 @@ func (p *process) confirm(request rpc.Replacement) any {
 	return p.verifier.Confirm(p.monotonic(), request, local)
 }
 
-// settleCopy models enginectl.Engine.SettleCopy, and checks V43 and V62.
+// settleCopy models enginectl.Engine.ResolveCopy, and checks V43 and V62.
 func (p *process) settleCopy(dir string, to enginectl.CopyState) {
 	w, n := p.w, p.n
 	index := slices.IndexFunc(n.copies, func(c *oldCopy) bool { return c.Dir == dir && c.State == enginectl.PendingCopy })

@@ -54,9 +54,9 @@ type Engine interface {
 	// Options.WatermarkInterval that an operator has deleted one.
 	Copies() (all []Copy)
 
-	// SettleCopy changes the state of an Unsettled copy, and does nothing to any other. NoCopy deletes it, in the background and
+	// ResolveCopy changes the state of an Unresolved copy, and does nothing to any other. NoCopy deletes it, in the background and
 	// under the pacer. If the change cannot be stored, the copy is pending again after a restart.
-	SettleCopy(dir string, to CopyState)
+	ResolveCopy(dir string, to CopyState)
 
 	// DeleteCopy deletes a copy in any state, on an operator's request. It returns once that decision is durable, and frees the
 	// space in the background. Errors: fs.ErrNotExist, a file in the directory that the engine has not written, I/O errors.
@@ -161,8 +161,8 @@ const (
 // UnknownEpoch precedes all leader epochs.
 const UnknownEpoch batch.Epoch = -1
 
-// Unsettled reports whether a copy waits for the evidence with which the broker deletes it.
-func (s CopyState) Unsettled() bool {
+// Unresolved reports whether a copy waits for the evidence with which the broker deletes it.
+func (s CopyState) Unresolved() bool {
 	return s == PendingCopy || s == TieredCopy || s == UnconfirmedCopy
 }
 
@@ -189,7 +189,7 @@ type Contents struct {
 type Removal struct {
 	Copy CopyState
 	// Replaced means that a new log of that name is to receive the records again. If the old one is kept, the disk must have
-	// room for both. The new one is Erased.Short until it has reached what Replica.MarkStale required, or after
+	// space for both. The new one is Erased.Short until it has reached what Replica.MarkStale required, or after
 	// Engine.MarkDiverged until Replica.ConfirmComplete.
 	Replaced bool
 }

@@ -19,7 +19,7 @@ var compaction = slices.Concat(
 		guard{"compaction continues above an upload", "TestCompactionWaitsForTheUpload",
 			never("!l.replica.compactAhead.Load()")},
 		guard{"tombstones are removed while a replica is out of sync", "TestTombstonesWaitForALaggingReplica",
-			never("replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.everywhere.Load()))")},
+			never("replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.replicatedEnd.Load()))")},
 		guard{"tombstones are removed before their upload", "TestCompactionAheadOfTheUploadKeepsTombstones",
 			never("notUploaded(b)")},
 		guard{"the segment that the checkpoint names is compacted", "TestQuietLogIsCompacted",

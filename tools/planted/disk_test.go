@@ -17,7 +17,7 @@ var diskRules = []plan{
 		{"small portions take turns", []edit{{diskPlan, "max(batchBytes, rate*longest) < float64(writeOnce/plannedDivisor)", "false"}}},
 		{"large batches take turns", []edit{{diskPlan, "batchBytes >= float64(writeOnce)", "false"}}},
 		{"slow logs take turns on a fast disk", []edit{{diskPlan, ">= float64(p.leastPortion)", ">= 0"}}},
-		{"a log switches back at once", []edit{{diskPlan, "available -= settledShare * throughput", ""}}},
+		{"a log switches back at once", []edit{{diskPlan, "available -= spareShare * throughput", ""}}},
 		{"a busier log displaces a chosen one", []edit{{diskPlan, "return 2 * l.bytes", "return l.bytes"}}},
 		{"portions have no overhead", []edit{{diskPlan, "*portionOverhead", "*0"}}},
 		{"a disk that seeks has no turns", []edit{{diskPlan, "leastTurnsShare*iops", "0"}}},

@@ -70,7 +70,7 @@ var gate = []plan{
 		{"replacements do not count each other", []edit{{"engine/internal/setaside/reservations.go", "r.Bytes+outstanding <= available", "r.Bytes <= available"}}},
 	}},
 	{unit("engine", "TestCopyKnowsItsCommittedRecords"), []bug{
-		{"a copy that is the operator's is deleted", []edit{{"engine/internal/setaside/copies.go", "c.Dir == dir && c.State.Unsettled()", "c.Dir == dir"}}},
+		{"a copy that is the operator's is deleted", []edit{{"engine/internal/setaside/copies.go", "c.Dir == dir && c.State.Unresolved()", "c.Dir == dir"}}},
 	}},
 	{unit("engine", "TestTruncationKeepsUnconfirmedRecords"), []bug{
 		{"a restarted replica truncates without a copy", []edit{{"engine/replica_setaside.go", "from >= unconfirmed ||", "from >= unconfirmed || true ||"}}},

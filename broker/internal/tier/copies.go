@@ -33,7 +33,7 @@ func (m *Manager) settleCopies(ctx context.Context) {
 				failed = fmt.Errorf("%s: %w", c.Dir, err)
 				continue
 			}
-			m.o.Topics.SettleCopy(c.Copy, evidence)
+			m.o.Topics.ResolveCopy(c.Copy, evidence)
 		}
 		if failed == nil || ctx.Err() != nil {
 			wait, failures = interval, 0
@@ -53,7 +53,7 @@ func (m *Manager) keepCopies(key meta.TierKey) {
 	copies, _ := m.o.Topics.TieredCopies()
 	for _, c := range copies {
 		if c.Topic == key.Topic && c.Index == key.Partition {
-			m.o.Topics.SettleCopy(c.Copy, reconcile.Missing)
+			m.o.Topics.ResolveCopy(c.Copy, reconcile.Missing)
 		}
 	}
 }

@@ -162,7 +162,7 @@ type Counts struct {
 	Busy            time.Duration   // time to flush and publish all groups
 	Queued          int64           // bytes admitted but not yet reported as flushed
 	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
-	Room            int64           // bytes that the commit log can still take before it must wait for a checkpoint
+	Remaining       int64           // bytes that the commit log can still take before it must wait for a checkpoint
 
 	GroupLimit  int64  // the current size of a full group
 	FileBytes   int64  // see Committer.FileBytes
@@ -186,13 +186,13 @@ func (c *Committer) Counts() Counts {
 	}
 	if c.logged() {
 		l := c.usage()
-		n.Uncovered, n.Room = l.uncovered, l.remaining
+		n.Uncovered, n.Remaining = l.uncovered, l.remaining
 	}
 	return n
 }
 
-// Room returns how many more bytes the commit log takes without growing for a burst. Any goroutine may call it.
-func (c *Committer) Room() int64 { return c.files.remaining(c.Durable()) }
+// Remaining returns how many more bytes the commit log takes without growing for a burst. Any goroutine may call it.
+func (c *Committer) Remaining() int64 { return c.files.remaining(c.Durable()) }
 
 // Busy returns how long the current group has been in flight, including the writes that precede the next one, or 0 if
 // idle. It never blocks.
@@ -263,7 +263,7 @@ func MaxBatch(fileBytes int64) int64 {
 
 // Admit waits until n bytes fit in the queue, and reserves them. Call it before Enqueue with no lock held, and call
 // Release if Enqueue does not follow. Before it waits, and after each WakeWaiters, Admit calls canceled, which must
-// take no lock. Errors: ErrClosed, the first disk error, the error from canceled, ErrNoRoom.
+// take no lock. Errors: ErrClosed, the first disk error, the error from canceled, ErrNoSpace.
 func (c *Committer) Admit(n int, canceled func() error) error {
 	if err := c.checkDiskSpace(n); err != nil {
 		return err
@@ -548,7 +548,7 @@ func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 	if now := c.smallest.Load(); logged > now {
 		// The files may not have grown to their full size yet, so the limit follows their present size. Once larger
 		// files follow, the log has enough space, and a small one need not be recycled early.
-		limit = min(max(now, c.Room()/4), limit)
+		limit = min(max(now, c.Remaining()/4), limit)
 	}
 
 	due := logged+c.placed.Add(placed)/2 > limit && c.sinceFull > limit/4

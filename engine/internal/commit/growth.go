@@ -14,8 +14,8 @@ import (
 // Placed batches fill no file, but any of them may fall back into the frame, so a group must fit a file that exists. If
 // the disk could flush larger groups, the file that is prepared is therefore replaced by one that holds the largest.
 
-// ErrNoRoom means that a batch needs a larger file, and the disk lacks the free space for one.
-var ErrNoRoom = errors.New("no room for a larger commit-log file")
+// ErrNoSpace means that a batch needs a larger file, and the disk lacks the free space for one.
+var ErrNoSpace = errors.New("no room for a larger commit-log file")
 
 // sizeFor returns the smallest permitted file size that is at least n, or the largest.
 func (o *Options) sizeFor(n int64) int64 {
@@ -155,7 +155,7 @@ func (c *Committer) checkDiskSpace(n int) error {
 	}
 	size := c.o.sizeFor(fileFor(frameHeader + entrySize + int64(n)))
 	if free, err := c.o.FS.Free(c.o.Dir); err == nil && free < 2*size {
-		return fmt.Errorf("%w: a batch of %d bytes needs one of %d bytes", ErrNoRoom, n, size)
+		return fmt.Errorf("%w: a batch of %d bytes needs one of %d bytes", ErrNoSpace, n, size)
 	}
 	return nil
 }

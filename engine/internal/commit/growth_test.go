@@ -140,7 +140,7 @@ func TestFilesDoNotGrowOnAFullDisk(t *testing.T) {
 		fs.Capacity = 6 * initialBytes
 		g := startGrowing(t, fs, 0)
 		g.write(100, 100, 0)
-		if err := g.r.c.Admit(2*initialBytes, keepWaiting); !errors.Is(err, ErrNoRoom) {
+		if err := g.r.c.Admit(2*initialBytes, keepWaiting); !errors.Is(err, ErrNoSpace) {
 			t.Errorf("a batch larger than the files: %v", err)
 		}
 		g.write(100, 100, 0)

@@ -131,7 +131,7 @@ func (p *plan) choose(l Limits, d demand, writeOnce int64, perSecond float64) {
 		// Is the disk still short of throughput? Switching a log back costs I/O, so that requires spare throughput.
 		available := plannedShare * throughput
 		if x.once {
-			available -= settledShare * throughput
+			available -= spareShare * throughput
 		}
 		short := d.load+secondWrites+min(mostTurns, p.turns)*portionOverhead > available
 

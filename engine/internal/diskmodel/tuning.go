@@ -39,7 +39,7 @@ const (
 	trackAbove   = 0.5 // of the throughput: each log's load is tracked
 	planAbove    = 0.9 // a plan begins
 	plannedShare = 0.8 // what a plan aims to use, and below which it ends
-	settledShare = 0.1 // must be spare before a log returns to the commit log
+	spareShare   = 0.1 // must be spare before a log returns to the commit log
 
 	// A plan ends after endingTime below plannedShare, because producers behind a backlog send in waves.
 	endingTime = 500 * time.Millisecond

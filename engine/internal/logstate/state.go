@@ -97,7 +97,7 @@ func (m *State) updateProducer(b batch.Batch) {
 	if b.ProducerID() == batch.NoProducerID {
 		return
 	}
-	m.Producers.MakeRoom(b.ProducerID(), m.inTransaction)
+	m.Producers.EvictIfFull(b.ProducerID(), m.inTransaction)
 	if !b.Control() {
 		m.Producers.Update(b)
 		return

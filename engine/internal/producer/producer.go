@@ -12,7 +12,7 @@
 //	    apart. A marker may also begin an epoch.
 //	I2  A batch with the same epoch and sequences as one of the last Window batches is a duplicate, and gets that
 //	    batch's offsets.
-//	I3  At most MaxProducers are tracked. Update never refuses one: MakeRoom evicts all but MaxKept, and keeps the
+//	I3  At most MaxProducers are tracked. Update never refuses one: EvictIfFull evicts all but MaxKept, and keeps the
 //	    busy producers and the latest writers. Expire removes idle producers (KIP-854).
 //	I4  A marker has no sequence: it can be fenced, but is never a duplicate or out of order, and does not change
 //	    its epoch's sequences. The same holds for a batch without sequences, such as the group coordinator's
@@ -216,7 +216,7 @@ func (t *Table) Update(h batch.Batch) {
 		if t.of == nil {
 			t.of = make(map[batch.ProducerID]*state)
 		}
-		t.MakeRoom(id, func(batch.ProducerID) bool { return false })
+		t.EvictIfFull(id, func(batch.ProducerID) bool { return false })
 		s = newState(h)
 		s.newest.first = anySequence
 		t.of[id] = s
@@ -356,9 +356,9 @@ func (e sent) end() batch.Offset {
 	return e.base + batch.Offset(records)
 }
 
-// MakeRoom evicts producers if the table is full and does not track id. It keeps MaxKept: the busy ones, and then those
+// EvictIfFull evicts producers if the table is full and does not track id. It keeps MaxKept: the busy ones, and then those
 // that have written last. It needs no clock, so that followers and recovery keep what the leader has kept.
-func (t *Table) MakeRoom(id batch.ProducerID, busy func(batch.ProducerID) bool) {
+func (t *Table) EvictIfFull(id batch.ProducerID, busy func(batch.ProducerID) bool) {
 	if len(t.of) < MaxProducers || t.of[id] != nil {
 		return
 	}

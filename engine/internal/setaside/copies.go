@@ -130,10 +130,10 @@ func (x *Copies) Pending(log string) []Entry {
 	return x.find(func(c *Entry) bool { return c.Log == log && c.State == enginectl.PendingCopy })
 }
 
-// Settle changes the state of an unsettled copy, and leaves any other alone (SA2). If the new state is NoCopy, it returns
+// Resolve changes the state of an unresolved copy, and leaves any other alone (SA2). If the new state is NoCopy, it returns
 // the copy, whose files the caller must delete.
-func (x *Copies) Settle(dir string, to enginectl.CopyState) (obsolete []Entry) {
-	return x.update(func(c *Entry) bool { return c.Dir == dir && c.State.Unsettled() }, func(c *Entry) { c.State = to })
+func (x *Copies) Resolve(dir string, to enginectl.CopyState) (obsolete []Entry) {
+	return x.update(func(c *Entry) bool { return c.Dir == dir && c.State.Unresolved() }, func(c *Entry) { c.State = to })
 }
 
 // ReplacementComplete records that the log which replaces some copies is complete, so that they require nothing more

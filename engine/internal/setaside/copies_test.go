@@ -59,9 +59,9 @@ func TestCopiesWithoutAState(t *testing.T) {
 	}
 }
 
-// Settle ends only an unsettled copy, and Delete any (SA2). The next start resumes either deletion (SA4).
+// Resolve ends only an unresolved copy, and Delete any (SA2). The next start resumes either deletion (SA4).
 func TestDeletionIsGuardedAndResumed(t *testing.T) {
-	for state, settles := range map[enginectl.CopyState]bool{
+	for state, resolves := range map[enginectl.CopyState]bool{
 		enginectl.PendingCopy: true, enginectl.TieredCopy: true, enginectl.UnconfirmedCopy: true,
 		enginectl.KeptCopy: false, enginectl.LastCopy: false,
 	} {
@@ -69,10 +69,10 @@ func TestDeletionIsGuardedAndResumed(t *testing.T) {
 		must(t, dir.Keep(logdir.Keep{Log: "t-0", State: uint8(state)}))
 		x, _ := load(t, mem)
 
-		if obsolete := x.Settle(dir.Path, enginectl.NoCopy); (len(obsolete) == 1) != settles {
-			t.Errorf("state %d: Settle returns %+v", state, obsolete)
+		if obsolete := x.Resolve(dir.Path, enginectl.NoCopy); (len(obsolete) == 1) != resolves {
+			t.Errorf("state %d: Resolve returns %+v", state, obsolete)
 		}
-		if obsolete, err := x.Delete(dir.Path); (err == nil && obsolete.Dir == dir.Path) == settles {
+		if obsolete, err := x.Delete(dir.Path); (err == nil && obsolete.Dir == dir.Path) == resolves {
 			t.Errorf("state %d: Delete returns %+v, %v", state, obsolete, err)
 		}
 

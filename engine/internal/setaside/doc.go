@@ -11,25 +11,25 @@
 //
 // # States
 //
-// enginectl.CopyState defines the states. The broker settles a copy once it has evidence of where the records are.
+// enginectl.CopyState defines the states. The broker resolves a copy once it has evidence of where the records are.
 //
-//	unsettled                       the operator's
-//	PendingCopy      ── Settle ──▶  KeptCopy, LastCopy
+//	unresolved                      the operator's
+//	PendingCopy      ── Resolve ─▶  KeptCopy, LastCopy
 //	TieredCopy                          │
 //	UnconfirmedCopy                     │ Delete
 //	    │                               ▼
-//	    └───── Settle, Delete ─────▶ NoCopy: the files are being deleted
+//	    └───── Resolve, Delete ────▶ NoCopy: the files are being deleted
 //
 // ReplacementComplete also makes a PendingCopy a KeptCopy, if the replacement may lack its records.
 //
 // # Invariants
 //
 //	SA1  A copy's state is stored only in its own directory (logdir.KeepFile), so it moves and disappears with the records.
-//	SA2  Settle changes only an unsettled copy. Only Delete, which an operator requests, ends any other.
+//	SA2  Resolve changes only an unresolved copy. Only Delete, which an operator requests, ends any other.
 //	SA3  A directory whose state is corrupt or unknown is a KeptCopy. So is one without a state, unless it holds only the
 //	     end of a log (UnconfirmedCopy) or is a stale log of format 5 (PendingCopy).
 //	SA4  NoCopy is written before a copy is returned for deletion, so that Load resumes an interrupted deletion. If the
-//	     write fails, Delete refuses. Settle proceeds, because the broker's evidence holds anyway.
+//	     write fails, Delete refuses. Resolve proceeds, because the broker's evidence holds anyway.
 //	SA5  Of two concurrent reservations, the later one counts the earlier, so they never get the same free bytes.
 //
 // All mutexes here are leaves, and none is held across I/O.

@@ -115,7 +115,7 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 // history they belong.
 func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why string) error {
 	for _, c := range e.Control().Copies() {
-		e.Control().SettleCopy(c.Dir, enginectl.KeptCopy)
+		e.Control().ResolveCopy(c.Dir, enginectl.KeptCopy)
 	}
 	for _, name := range logs {
 		dir, err := e.Control().RemoveLog(name, reconcile.Unknown.Removal())
@@ -151,8 +151,8 @@ func (m *Manager) copies(state enginectl.CopyState) (all []reconcile.PendingCopy
 	return all
 }
 
-// SettleCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
-func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
+// ResolveCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
+func (m *Manager) ResolveCopy(c enginectl.Copy, evidence reconcile.Evidence) {
 	log, tiered, to := m.notices.log, c.State == enginectl.TieredCopy, evidence.CopyState()
 	switch {
 	case evidence == reconcile.InDoubt && tiered:
@@ -171,7 +171,7 @@ func (m *Manager) SettleCopy(c enginectl.Copy, evidence reconcile.Evidence) {
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}
 	if evidence != reconcile.NoEvidence {
-		m.engine.Control().SettleCopy(c.Dir, to)
+		m.engine.Control().ResolveCopy(c.Dir, to)
 	}
 }
 
@@ -189,7 +189,7 @@ func (m *Manager) ExpireCopies() {
 			m.notices.log.Warn("keeping an old copy, because it cannot be read", "partition", c.Log, "dir", c.Dir, "err", err)
 		} else if retention.Expired(c, contents, now) {
 			m.notices.log.Info("an old copy has outlived its topic's retention", "partition", c.Log, "dir", c.Dir, "records", contents.Records)
-			control.SettleCopy(c.Dir, enginectl.NoCopy)
+			control.ResolveCopy(c.Dir, enginectl.NoCopy)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // destructive are the methods that delete, empty or truncate a log or an old copy, with the numbers of arguments that tell them
 // from other methods of the same name.
-var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "SettleCopy": {2}, "ConfirmVerified": {0},
+var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "ResolveCopy": {2}, "ConfirmVerified": {0},
 	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2},
 	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}, "Trim": {1}, "UpdateLogStart": {2}, "DeleteCopy": {1}}
 
@@ -27,8 +27,8 @@ var gatedBy = map[string]string{"Truncate": "MayDiscard", "Restart": "MayDiscard
 var outsideTheGate = map[string]string{
 	"internal/recovery/metalog/rebuild.go RebuildMetadata Drop": "an operator replaces a standalone broker's corrupt metadata log",
 
-	"internal/replicas/verify/inquiries.go inquire SettleCopy":      "it passes the evidence to the gate",
-	"internal/replicas/verify/witnesses.go askWitnesses SettleCopy": "likewise",
+	"internal/replicas/verify/inquiries.go inquire ResolveCopy":      "it passes the evidence to the gate",
+	"internal/replicas/verify/witnesses.go askWitnesses ResolveCopy": "likewise",
 
 	"internal/replicas/partition/follower.go Truncate Truncate":            "it implements a gated call",
 	"internal/replicas/partition/follower.go Restart RestartWith":          "likewise",
@@ -51,8 +51,8 @@ var outsideTheGate = map[string]string{
 	"internal/replicas/partition/refill.go Replace RestartAt":  "the log is empty",
 	"internal/replicas/partition/tiered.go RestartAt emptyAt":  "likewise",
 	"internal/replicas/partition/tiered.go emptyAt Restart":    "it implements those",
-	"internal/tier/copies.go settleCopies SettleCopy":          "it passes the bucket's evidence to the gate",
-	"internal/tier/copies.go keepCopies SettleCopy":            "likewise",
+	"internal/tier/copies.go settleCopies ResolveCopy":          "it passes the bucket's evidence to the gate",
+	"internal/tier/copies.go keepCopies ResolveCopy":            "likewise",
 
 	"internal/replicas/topics/records.go DeleteRecords Trim": "a client has asked for the deletion",
 	"internal/replicas/topics/tier.go deleteTiered Trim":     "likewise",

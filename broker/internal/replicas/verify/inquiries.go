@@ -41,7 +41,7 @@ func (v *Verifier) inquire(ctx context.Context, x Inquiry) error {
 		v.o.Logger.Warn("keeping the old copy of a replica until the other replicas are verified", "partition", x.Log,
 			"detail", refusal, "retry_in", retry)
 	}
-	v.o.Topics.SettleCopy(x.Copy, evidence)
+	v.o.Topics.ResolveCopy(x.Copy, evidence)
 	return nil
 }
 

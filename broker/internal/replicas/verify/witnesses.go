@@ -52,7 +52,7 @@ func (v *Verifier) askWitnesses(ctx context.Context, c reconcile.PendingCopy, un
 	if reconcile.Witnessed(c.Committed.Epoch, at.Epoch, others) {
 		v.o.Logger.Info("the ISR has all committed records of an old copy", "partition", c.Log, "dir", c.Dir,
 			"isr", at.ISR, "since_epoch", c.Committed.Epoch)
-		v.o.Topics.SettleCopy(c.Copy, reconcile.Elsewhere)
+		v.o.Topics.ResolveCopy(c.Copy, reconcile.Elsewhere)
 	}
 }
 

@@ -42,8 +42,8 @@ type clusterState interface {
 	Probe(ctx context.Context, broker int32)
 	Suspected(broker int32) bool
 
-	// cutOff is peers.Peers.CutOff.
-	cutOff() bool
+	// isolated is peers.Peers.CutOff.
+	isolated() bool
 	// unreachable is lifecycle.Lifecycle.Unreachable.
 	unreachable(broker int32) bool
 	// controller returns the active controller, or meta.NoBroker if none is known.
@@ -129,7 +129,7 @@ func (m member) describeQuorum(ctx context.Context, now int64, q *wire.DescribeQ
 	return nil
 }
 
-func (m member) cutOff() bool                  { return m.cluster.Peers.CutOff() }
+func (m member) isolated() bool                { return m.cluster.Peers.CutOff() }
 func (m member) unreachable(broker int32) bool { return m.cluster.Lifecycle.Unreachable(broker) }
 func (m member) controller() int32             { return m.cluster.Peers.ControllerID() }
 

@@ -178,7 +178,7 @@ func (l *metadataView) confirmCoordinator(ctx context.Context, groups []string) 
 // mayHaveMoved reports whether this broker is cut off and another may coordinate the group by now. A member that stayed
 // here would be missing there, and its partitions would be assigned to others.
 func (r *request) mayHaveMoved(ctx context.Context, group string) bool {
-	if !r.s.metadata.cutOff() {
+	if !r.s.metadata.isolated() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)

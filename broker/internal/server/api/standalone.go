@@ -107,7 +107,7 @@ func (standalone) CatchUp(context.Context)                    {}
 func (standalone) CaughtUpWith(context.Context, []int32) bool { return true }
 func (standalone) Probe(context.Context, int32)               {}
 func (standalone) Suspected(int32) bool                       { return false }
-func (standalone) cutOff() bool                               { return false }
+func (standalone) isolated() bool                             { return false }
 func (standalone) unreachable(int32) bool                     { return false }
 func (s standalone) controller() int32                        { return s.view.node }
 func (s standalone) leaderOf(*topics.Topic, int32) int32      { return s.view.node }

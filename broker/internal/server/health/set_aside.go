@@ -23,7 +23,7 @@ func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Pro
 	names, bytes := map[enginectl.CopyState][]string{}, int64(0)
 	for _, c := range copies {
 		bytes += c.Bytes
-		if !c.State.Unsettled() || now.Sub(c.Since).Abs() >= pendingGrace {
+		if !c.State.Unresolved() || now.Sub(c.Since).Abs() >= pendingGrace {
 			names[c.State] = append(names[c.State], path.Base(c.Dir))
 		}
 	}
