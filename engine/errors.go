@@ -32,7 +32,7 @@ var (
 	ErrNoIntactCopy = errors.New("no intact copy of the records was found")
 	// ErrOffsetOutOfRange means that the offset is below the log's start or above its flushed end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrFencedLeader means that the append comes from a replaced leader (Replica.Fence). Nothing was appended.
+	// ErrFencedLeader means that the append comes from a replaced leader (replicalog.Log.Fence). Nothing was appended.
 	ErrFencedLeader = errors.New("the leader has been replaced")
 	// ErrTooLarge means that the batch exceeds the log's size limit.
 	ErrTooLarge = errors.New("record batch is too large")

@@ -15,6 +15,9 @@ import (
 //	coldRead.span        loads the range into the engine's own memory, and selects the wanted batches from it
 //	coldRead.readAhead   starts to load the next range, and parks the cursor for the consumer's next fetch
 //
+// The resulting Span is in memory and has no Span.File, so the caller cannot use sendfile. The exception is a read of a few
+// small batches (coldRead.small), which goes through the page cache and returns a range of the file.
+//
 // A cold read may decline, because memory is short or because it met an error or corruption. Its caller then reads
 // through the page cache, which finds the cause.
 
@@ -211,7 +214,8 @@ func (r *coldRead) smallFrom(floor int64) (s selection) {
 	return s
 }
 
-// find loads the wanted batches and selects them.
+// find loads the wanted batches and selects them. Cursor.Load only starts the disk reads, even with cold.Now. Cursor.At and
+// Cursor.Copy wait for the headers here, and the caller's Cursor.Slices waits for the rest.
 func (r *coldRead) find() (s selection, ok bool) {
 	c, end := r.cursor, r.reach(r.cursor.Ceiling, r.maxBytes)
 	if !c.Load(r.w.sums, c.Floor, end, cold.Now) {

@@ -18,7 +18,7 @@ type Span struct {
 	pos  int64
 	size int
 	next batch.Offset
-	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
+	hot  *tail.Pinned // the bytes in memory, even those of a cold read; nil if they are only in the file
 
 	cold  bool         // the disk was read for it
 	loads *cold.Cursor // owns the part of hot that a cold read has loaded; may be nil

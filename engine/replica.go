@@ -344,8 +344,8 @@ func (a exclusiveLock) replaceAll(c truncation, producers *producer.Table) error
 // SendableObserver is an Observer that also wants to know when followers can read more of a log with
 // LogOptions.Replicated.
 type SendableObserver interface {
-	// Sendable reports that Replica.Read returns every record below end, although some are not flushed yet. It is
-	// called as the Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that
+	// Sendable reports that replicalog.Log.Read returns every record below end, although some are not flushed yet. It
+	// is called as the Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that
 	// is not Fsync, for batches that a follower receives, and when its cache has no space.
 	Sendable(end batch.Offset)
 }

@@ -27,10 +27,11 @@ import (
 
 // Append checks the producer's sequence and transaction, assigns offsets to the batch, and queues it for the next group
 // commit. The batch is durable and readable when Observer.Flushed passes Last. The caller must have validated the batch
-// with Batch.CheckFresh, because Append does not check the CRC.
+// with Batch.CheckFresh, or with Batch.CheckFreshHeader and a scan of its own, because Append does not check the CRC.
 //
-// Append does no I/O, but it waits for goroutines that do if the queue is full or a segment must grow. The caller must
-// therefore not hold a lock that its Observer takes. Replica.Fence ends the wait even if the disk hangs.
+// Append reads and writes no file, but it waits for goroutines that do if the queue is full or a segment must grow. The
+// caller must therefore not hold a lock that its Observer takes. replicalog.Log.Fence ends the wait even if the disk
+// hangs.
 //
 // A small batch is copied to the tail cache, if that has space, and its offsets and epoch are stamped into the copy. Any
 // other batch is stamped in place, and may be borrowed. On success the engine calls own.Release once, when it no longer
@@ -63,8 +64,8 @@ type appendOp struct {
 	via   *commit.Committer
 	epoch batch.Epoch
 
-	// verbatim is set for a follower's batch (Replica.Receive), which keeps the offsets and the epoch that the leader
-	// has given it.
+	// verbatim is set for a follower's batch (replicaControl.Receive), which keeps the offsets and the epoch that the
+	// leader has given it.
 	verbatim bool
 	// inSequence requires a producer whose next sequence the log does not know to begin with 0 (AppendInSequence).
 	inSequence bool
@@ -133,6 +134,9 @@ func (a appendOp) fenced() error { return a.l.replica.checkFence(a.epoch) }
 
 // cacheAndLock copies a batch to a cache if it is small or likely to be placed, and then locks the log. The copy is
 // held, and by is its owner. ok is false if there is no copy; the log is locked in either case.
+//
+// There are two caches. A batch that is likely to be placed is staged: it is copied to the cache of large batches, aligned
+// for a direct write (write_place.go). Any other batch of at most hotBytes goes to the cache of small batches.
 func (a appendOp) cacheAndLock(b batch.Batch, sums *seal.Blocks) (held batch.Batch, by Owner, ok bool) {
 	l := a.l
 

@@ -74,8 +74,8 @@ func (f Follower) ReportConsumers() bool {
 }
 
 // Receive verifies and appends the leader's batches, as the function Receive describes. It does not wait for their
-// flush. The engine borrows the batches' memory, with one reference to buf for each batch. If buf is nil, the caller
-// must never modify batches.
+// flush. The engine may borrow the batches' memory, so it gets one reference to buf for each batch. If buf is nil, the
+// caller must never modify batches.
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 	defer f.reportEnd()
 	r := f.Role()
@@ -83,7 +83,8 @@ func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 	return Receive(f, epoch, batches, buf)
 }
 
-// AppendVerified implements Receiver. It does not copy the batch.
+// AppendVerified implements Receiver. The engine either copies the batch to a cache or borrows it, as engine.Log.Append
+// does, and then releases its reference to buf.
 func (f Follower) AppendVerified(b batch.Batch, buf Buffer) error {
 	if buf == nil {
 		return replicalog.Of(f.log).Receive(b, nil)

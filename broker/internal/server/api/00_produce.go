@@ -205,7 +205,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	}
 	a.part.LogStartOffset = int64(to.LogStart())
 
-	// Check the batch's header, and then whether its producer may write to this partition.
+	// Check the batch's header and CRC, and then whether its producer may write to this partition.
 	b, err := validateBatch(part.Records, r.version)
 	if err != nil {
 		return err
@@ -251,11 +251,11 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	// Count the batch before the append, because the partition may report its commit before the append returns. With
 	// acks=0 no response waits for the batch. The connection counts it instead, so that a later request can wait for it
 	// (A4).
-	unflushed, w := &a.p.remaining, partition.Waiter(a)
+	outstanding, w := &a.p.remaining, partition.Waiter(a)
 	if req.Acks == 0 {
-		unflushed, w = &a.p.order.unacked, a.p.order
+		outstanding, w = &a.p.order.unacked, a.p.order
 	}
-	unflushed.Add(1)
+	outstanding.Add(1)
 	a.to = to
 
 	// The partition refuses acks=all while its ISR is too small. A replica may be about to rejoin, so wait briefly.
@@ -287,7 +287,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	}
 	if err != nil {
 		a.to = nil
-		unflushed.Add(-1)
+		outstanding.Add(-1)
 		return err
 	}
 
@@ -329,7 +329,8 @@ func validateBatch(records []byte, version int16) (batch.Batch, error) {
 		return nil, fmt.Errorf("%w: %w", errCRC, err)
 	}
 
-	// A bad header may be due to corruption in transit, which is a retriable error. The CRC tells the two cases apart.
+	// CheckFreshHeader also verifies the CRC of the whole batch. Its error does not say whether the batch was corrupted in
+	// transit, which is retriable, or was invalid when it was sent. Computing the CRC again tells the two cases apart.
 	if err := b.CheckFreshHeader(); err != nil {
 		if b.ComputeCRC() != b.CRC() {
 			return nil, fmt.Errorf("%w: %w", errCRC, err)

@@ -42,11 +42,11 @@ func (f *pendingFetch) read() (repeat bool) {
 		for j := range t.Partitions {
 			out := &f.resp.Topics[i].Partitions[j]
 			var span engine.Span
-			var from *partition.Partition
+			var source *partition.Partition
 			err := denied
 			f.idle = append(f.idle, caughtUp{})
 			if err == nil {
-				span, from, err = f.readPartition(t, &t.Partitions[j], out)
+				span, source, err = f.readPartition(t, &t.Partitions[j], out)
 			}
 			if errors.Is(err, engine.ErrOffsetOutOfRange) {
 				err = cmp.Or(f.checkOutOfRange(t, &t.Partitions[j]), err)
@@ -64,7 +64,7 @@ func (f *pendingFetch) read() (repeat bool) {
 			}
 
 			// If this partition was read from the disk, the others probably will be too. The disk can read them all at once.
-			f.spans.add(span, from)
+			f.spans.add(span, source)
 			if span.Cold() && !prefetched {
 				prefetched = true
 				f.prefetch(i, j+1)

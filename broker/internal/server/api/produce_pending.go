@@ -18,7 +18,7 @@ type pendingProduce struct {
 	s            *Server
 	corr         int32
 	version      int16
-	order        *requestOrder // the connection's; counts this request until it is flushed
+	order        *requestOrder // the connection's; counts this request until it completes or times out
 	work         *listen.Work  // the connection's
 	frame        *listen.Frame // backs the names in resp
 	lease        *memory.Lease // nil unless it is evictable
@@ -76,8 +76,9 @@ func resized[T any](capacity *int, s []T, n int) []T {
 	return make([]T, n)
 }
 
-// Done is called, usually by the engine, when the batch is committed or has failed. The request's last ack may write
-// the response (listen.Inliner).
+// Done implements partition.Waiter. It runs on the goroutine that has decided the batch's outcome. For a success that is
+// normally the engine's committer or, with acks=all, the reader of the connection on which the last follower has
+// acknowledged the batch. The request's last ack may write the response on that goroutine (listen.Inliner).
 func (a *ack) Done(err error) {
 	a.err = err
 	if err != nil {

@@ -19,6 +19,9 @@ import (
 
 // followerConn is the leader's state for one follower's connection. It is the shell around a replication.Session, and
 // that session's replication.Host.
+//
+// The field reader is not the connection's reader goroutine. The partitions signal it when they have records to send, and
+// the connection's writer waits for that in replicaFetch.poll.
 type followerConn struct {
 	s      *Server
 	reader *partition.Reader
