@@ -132,6 +132,9 @@ func (r readOp) fromPending() (Span, error) {
 		if b.NextOffset() <= r.from {
 			continue
 		}
+		if b.NextOffset() > end && len(bytes) == 0 {
+			return Span{}, nil // No batch lies entirely below end, so the read does not depend on the write.
+		}
 		if b.NextOffset() > end || (len(bytes) > 0 && len(bytes)+len(b) > r.maxBytes) {
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -123,6 +124,90 @@ func TestReadGoesOnBehindTheSegment(t *testing.T) {
 				t.Errorf("%d bytes up to offset %d, want all of [1, 5); %v", len(b), s.Next(), err)
 			}
 		})
+	}
+}
+
+// holdPending keeps the log's flushed batches out of their segments until the caller releases the lock.
+func holdPending(l *Log) writeBehindLock {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.locks.lockWriteBehind()
+}
+
+// A read waits for the pending batches only if it may return one of them.
+func TestReachesPending(t *testing.T) {
+	const size = 10_000
+	e, w := mustOpen(t, smallOptions(disk.NewMem(), "/d")), newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 3.5 * size})
+	add := func(n int) {
+		for range n {
+			appendAll(t, l, w, makeBatch(strings.Repeat("x", size), 1, 0))
+		}
+	}
+
+	// The segments hold [0, 3) and [3, 4), and [4, 6) is pending.
+	add(4)
+	if err := l.writePending(); err != nil {
+		t.Fatal(err)
+	}
+	defer holdPending(l).unlock()
+	add(2)
+
+	for name, c := range map[string]struct {
+		from, end batch.Offset
+		maxBytes  int
+		want      bool
+	}{
+		"starts in the pending batches":      {4, 6, 0, true},
+		"continues into them":                {3, 6, 3 * size, true},
+		"has space beyond both segments":     {0, 6, 6 * size, true},
+		"is filled by its segment":           {0, 6, size, false},
+		"is filled by both segments":         {1, 6, 2.5 * size, false},
+		"wants only one batch":               {0, 6, 0, false},
+		"ends before the pending batches":    {0, 4, 6 * size, false},
+		"starts at the high watermark":       {5, 5, size, false},
+		"starts at the end of the log":       {6, 100, size, false},
+		"starts before the start of the log": {-1, 6, 6 * size, false},
+	} {
+		if got := (readOp{l: l, from: c.from, end: c.end, maxBytes: c.maxBytes}).reachesPending(); got != c.want {
+			t.Errorf("a read that %s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// Pending batches stay readable when they cannot be written (E4), and a read that ends inside one is merely empty.
+func TestReadOfPendingBatchesOnAFailedDisk(t *testing.T) {
+	var failing atomic.Bool
+	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
+		if failing.Load() && op == "write" && strings.HasSuffix(name, ".log") {
+			return syscall.EIO
+		}
+		return nil
+	})
+	o := smallOptions(fs, "/d")
+	o.CacheBytes = -1
+	e, w := mustOpen(t, o), newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+	appendAll(t, l, w, makeBatch("written", 2, 0))
+	if err := l.writePending(); err != nil {
+		t.Fatal(err)
+	}
+
+	held := holdPending(l)
+	appendAll(t, l, w, makeBatch("pending", 2, 0))
+	appendAll(t, l, w, makeBatch("pending", 2, 0))
+	failing.Store(true)
+	held.unlock()
+	if l.writePending() == nil {
+		t.Fatal("the write succeeded")
+	}
+
+	for _, c := range []struct{ from, end, next batch.Offset }{{0, 6, 2}, {2, 6, 6}, {2, 5, 4}, {2, 3, 2}, {4, 5, 4}} {
+		s, err := l.Read(c.from, c.end, 1<<20)
+		if err != nil || s.Next() != c.next || (s.Size() > 0) != (c.next > c.from) {
+			t.Errorf("[%d, %d): %d bytes up to offset %d, want %d; %v", c.from, c.end, s.Size(), s.Next(), c.next, err)
+		}
+		s.Release()
 	}
 }
 
