@@ -13,7 +13,7 @@ import (
 // This file quarantines the corrupt ranges that reads and the scrubber find, and repairs them from other replicas (E7).
 
 // Corruption is an offset range of a log that is corrupt or unreadable. The engine does not serve it until
-// Replica.Repair has restored it.
+// replicalog.Log.Repair has restored it.
 type Corruption struct {
 	Log         string
 	First, Next batch.Offset // records [First, Next)

@@ -28,7 +28,7 @@ var (
 	// ErrCorrupt means that stored bytes differ from what was written, are unreadable or are missing. The error names the
 	// file and position. Corruption is never repaired silently.
 	ErrCorrupt = fault.ErrCorrupt
-	// ErrNoIntactCopy means that no source had the batches of a corrupt range as they were written (Replica.Repair).
+	// ErrNoIntactCopy means that no source had the batches of a corrupt range as they were written (replicalog.Log.Repair).
 	ErrNoIntactCopy = errors.New("no intact copy of the records was found")
 	// ErrOffsetOutOfRange means that the offset is below the log's start or above its flushed end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")

@@ -23,7 +23,7 @@ import (
 // ConfirmComplete, at the end, resolves all three once the replica is in the ISR.
 
 // Erased is the record of what compaction has removed from a log, or from the logs that it was copied from. A follower
-// passes its leader's to Erased.Resume, and then calls Replica.Inherit or Replica.MarkStale as that says.
+// passes its leader's to Erased.Resume, and then calls replicalog.Log.Inherit or replicalog.Log.MarkStale as that says.
 type Erased = erased.Record
 
 // ErasedOffsets is the part of Erased that a copy inherits.
@@ -66,7 +66,7 @@ func (l *Log) raiseErased(o ErasedOffsets) error {
 // compacted log with gaps and no record for one of an older release, and assumes the worst.
 func (l *Log) ensureErased() error { return l.raiseErased(ErasedOffsets{}) }
 
-// updateErased changes the record, first on disk and then in memory. Errors: those of Replica.Inherit.
+// updateErased changes the record, first on disk and then in memory. Errors: those of replicalog.Log.Inherit.
 func (l *Log) updateErased(change func(Erased) Erased) error { return l.storeErased(change, false) }
 
 // assumeErased is updateErased for a change that must take effect even on a full disk. If it is not stored, the next
@@ -214,7 +214,7 @@ func (r replicaControl) CompleteInitialSync() {
 }
 
 // MarkDiverged durably records that a log, which must not be open, may have other records than its other replicas at the
-// same offsets and leader epochs. The mark lasts until Replica.ConfirmComplete, or until the log is set aside. An empty log
+// same offsets and leader epochs. The mark lasts until ConfirmComplete, or until the log is set aside. An empty log
 // loses it when it is opened. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
 func (e *Engine) MarkDiverged(name string) error {
 	if err := logdir.CheckName(name); err != nil {

@@ -54,7 +54,7 @@ type Stats struct {
 	CompactionBacklogAge       time.Duration // the longest that one of them has been due
 	Scrubs, ScrubbedBytes      int64         // complete passes, and bytes read
 	Damaged                    int           // known corrupt ranges, which are not served
-	Repaired                   int64         // corrupt ranges that Replica.Repair has restored
+	Repaired                   int64         // corrupt ranges that replicalog.Log.Repair has restored
 	FullRefusals               int64         // appends rejected with ErrFull
 	ScarceRefusals             int64         // appends rejected with ErrResourceExhausted
 	FreeBytes, ReserveBytes    int64         // free space of the file system, or -1 if unknown; Options.ReserveBytes
