@@ -51,8 +51,8 @@ var outsideTheGate = map[string]string{
 	"internal/replicas/partition/refill.go Replace RestartAt":  "the log is empty",
 	"internal/replicas/partition/tiered.go RestartAt emptyAt":  "likewise",
 	"internal/replicas/partition/tiered.go emptyAt Restart":    "it implements those",
-	"internal/tier/copies.go settleCopies ResolveCopy":          "it passes the bucket's evidence to the gate",
-	"internal/tier/copies.go keepCopies ResolveCopy":            "likewise",
+	"internal/tier/copies.go settleCopies ResolveCopy":         "it passes the bucket's evidence to the gate",
+	"internal/tier/copies.go keepCopies ResolveCopy":           "likewise",
 
 	"internal/replicas/topics/records.go DeleteRecords Trim": "a client has asked for the deletion",
 	"internal/replicas/topics/tier.go deleteTiered Trim":     "likewise",
