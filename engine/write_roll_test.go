@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -138,6 +139,33 @@ func TestFileTimesYieldToRecordTimes(t *testing.T) {
 				t.Error("a record of two days ago is gone, since its file seems to be a year old")
 			}
 		})
+	})
+}
+
+// A record that was stamped while the clock was behind is kept for its retention time after the clock is corrected.
+func TestRecordOfASlowClockSurvivesItsCorrection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var skew atomic.Int64
+		o, w := smallOptions(disk.NewMem(), "/d"), newWatcher()
+		o.TidyInterval = time.Minute
+		o.Now = func() time.Time { return time.Now().Round(0).Add(time.Duration(skew.Load())) }
+		e := mustOpen(t, o)
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, RetentionTime: 15 * time.Minute})
+
+		skew.Store(int64(-30 * day))
+		appendAll(t, l, w, makeBatch("v", 1, e.Clock().Stamp().UnixMilli()))
+		time.Sleep(2 * time.Minute)
+		skew.Store(0)
+
+		for _, want := range []batch.Offset{0, 1} {
+			time.Sleep(10 * time.Minute)
+			if l.StartOffset() != want {
+				t.Errorf("the log starts at %d, want %d", l.StartOffset(), want)
+			}
+		}
+		if err := e.Close(); err != nil {
+			t.Fatal(err)
+		}
 	})
 }
 

@@ -24,7 +24,7 @@ var retention = slices.Concat(
 			replace("check(e.vol.SteadyTime()", "check(e.vol.LimitedTime()")},
 	),
 	guardsOf("engine/write_roll.go",
-		guard{"records age when a clock that was behind is corrected", "broker/tests/durability.TestClockIsBehindAProducer",
+		guard{"records age when a clock that was behind is corrected", "TestRecordOfASlowClockSurvivesItsCorrection",
 			replace("«p.log.e.vol.Redate»(", "")},
 		guard{"a slow clock's file times age records", "TestSlowClockDatesFiles", replace("«p.log.e.vol.RedateFile»(", "")},
 		guard{"a file time outweighs a producer that is ahead", "TestSlowClockDatesFiles", never("ahead <= maxProducerLead")},
