@@ -268,11 +268,10 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 
 ##@ Everyday
 .PHONY: docs
-docs: ## regenerate docs/reference and the package map from the source and bench/results
+docs: ## regenerate docs/reference from the source and bench/results
 	$(GO) test -count=1 ./broker/cmd/streambus ./broker/admin/internal/mirror ./broker/internal/server/metrics ./broker/internal/server/api -run '^Test(Docs|Served)$$' -rewrite
 	$(GO) test -count=1 -tags $(TAGS),e2e,clients ./broker/clients -run '^Test(Docs|DifferentialDocs|EdgeCases)$$' -rewrite
 	$(GO) test -count=1 ./loadscript/internal/plan/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
-	$(GO) test -count=1 ./docs -run '^TestPackageMap$$' -rewrite
 	$(GO) run ./tools/benchreport docs
 
 ##@ More checks and generated files

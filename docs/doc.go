@@ -1,5 +1,5 @@
 // Package docs holds the manual. Its only code is the tests that keep the manual true: they run its shell blocks,
-// follow its links, check the source paths that it names, and generate its package map.
+// follow its links, check the source paths that it names, and require a comment of every package.
 //
 // # Shell blocks
 //
