@@ -17,10 +17,8 @@ func document(results []result) []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Clients
 
-Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients against StreamBus and compares each cell with what is expected
-(broker/clients/expect_test.go). The same programs are run against Apache Kafka ` + kafkaVersion + ` with PEER=kafka, to validate the tests themselves.
-
-**pass**, **FAIL** (unexpected), *later* (expected to fail: see below), n.a. (the client cannot do it).
+` + "`make test-clients RECORD=1`" + ` runs these clients against StreamBus and writes this page. With ` + "`PEER=kafka`" + `, the same checks run against
+Apache Kafka ` + kafkaVersion + `. A check that a client cannot do is marked n.a.
 
 | client | version | from |
 |---|---|---|
@@ -28,37 +26,18 @@ Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients agai
 	for _, r := range results {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", r.name, r.version, r.from)
 	}
-	var same, own []result // rows with the common features, and rows with their own cells
-	for _, r := range results {
-		if r.cells[0].name == features[0].name {
-			same = append(same, r)
-		} else {
-			own = append(own, r)
+	b.WriteString("\n## What works\n")
+	for rest := results; len(rest) > 0; { // adjacent clients with the same checks share a table
+		n := 1
+		for n < len(rest) && rest[n].cells[0].name == rest[0].cells[0].name {
+			n++
 		}
-	}
-	b.WriteString("\n## What works\n\n| cell |")
-	header(&b, same)
-	for _, c := range features {
-		fmt.Fprintf(&b, "| %s |", c.name)
-		for _, r := range same {
-			fmt.Fprintf(&b, " %s |", mark(r.outcomes[c.name]))
-		}
-		b.WriteByte('\n')
-	}
-	for _, r := range own {
-		fmt.Fprintf(&b, "\n| %s | does | |\n|---|---|---|\n", r.name)
-		for _, c := range r.cells {
-			fmt.Fprintf(&b, "| %s | %s | %s |\n", c.name, c.what, mark(r.outcomes[c.name]))
-		}
-	}
-	b.WriteString("\n## What each cell is\n\n")
-	for _, c := range features {
-		fmt.Fprintf(&b, "* **%s**: %s\n", c.name, c.what)
+		writeChecks(&b, rest[:n])
+		rest = rest[n:]
 	}
 	b.WriteByte('\n')
 	b.Write(bytes.TrimSuffix(writtenChart(), []byte("\n"))) // filled by other tests
 	b.WriteString(failoverSection)
-	writeReasons(&b, results)
 	writeVersions(&b, slices.DeleteFunc(slices.Clone(results), result.usesRegistry)) // their Kafka clients have rows too
 	return b.Bytes()
 }
@@ -93,26 +72,51 @@ func mark(o outcome) string {
 	case "fail":
 		return "**FAIL**"
 	case "expected":
-		return "*later*"
+		return "expected to fail"
 	}
 	return o.status
 }
 
-// writeReasons lists the reason for every cell that did not pass.
-func writeReasons(b *bytes.Buffer, results []result) {
-	who := map[string][]string{}
+// writeChecks writes the table of clients that have the same checks.
+func writeChecks(b *bytes.Buffer, results []result) {
+	var names []string
 	for _, r := range results {
-		for _, c := range r.cells {
-			if o := r.outcomes[c.name]; o.reason != "" {
-				reason := mark(o) + " " + c.name + ": " + o.reason
-				who[reason] = append(who[reason], r.name)
-			}
+		names = append(names, r.name)
+	}
+	fmt.Fprintf(b, "\n**%s**\n\n| check | what it does | result |\n|---|---|---|\n", strings.Join(names, ", "))
+	for _, c := range results[0].cells {
+		fmt.Fprintf(b, "| %s | %s | %s |\n", c.name, c.what, summarize(c, results))
+	}
+}
+
+// summarize returns the result of a check for all clients. It names those that did not pass, with the reason.
+func summarize(c cell, results []result) string {
+	var parts []string
+	var exceptions []outcome
+	who := map[outcome][]string{}
+	for _, r := range results {
+		o := r.outcomes[c.name]
+		if o.status == "pass" {
+			parts = []string{"pass"}
+			continue
 		}
+		if o.reason == r.name+" cannot" { // n.a. says as much
+			o.reason = ""
+		}
+		if who[o] == nil {
+			exceptions = append(exceptions, o)
+		}
+		who[o] = append(who[o], r.name)
 	}
-	b.WriteString("\n## What does not, and why\n\n")
-	for _, reason := range slices.Sorted(maps.Keys(who)) {
-		fmt.Fprintf(b, "* %s (%s)\n", reason, strings.Join(who[reason], ", "))
+
+	for _, o := range exceptions {
+		part := mark(o) + " for " + strings.Join(who[o], " and ")
+		if o.reason != "" {
+			part += " (" + o.reason + ")"
+		}
+		parts = append(parts, part)
 	}
+	return strings.Join(parts, "; ")
 }
 
 // writeVersions lists the API versions that the proxy saw each client use.
@@ -126,7 +130,7 @@ func writeVersions(b *bytes.Buffer, results []result) {
 			used[c.key][r.name] = append(used[c.key][r.name], c.version)
 		}
 	}
-	b.WriteString("\n## API versions that were used\n\nAs seen between the clients and the broker.\n\n| key |")
+	b.WriteString("\n## API versions that the clients use\n\n| key |")
 	header(b, results)
 	for _, key := range slices.Sorted(maps.Keys(used)) {
 		fmt.Fprintf(b, "| %d %s |", key, kmsg.NameForKey(key))
