@@ -33,40 +33,62 @@ func Same(t testing.TB, file string, text []byte, rewrite bool) {
 // Commands returns the reference page of a program's commands, as --help shows them. Each shared command describes help
 // text (Long) and flags that several commands have in common: the page prints them once, under the title in Short.
 func Commands(root *cobra.Command, shared ...*cobra.Command) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "# Commands of %s\n\nGenerated from the program by `make docs`; do not edit.\n\n", root.Name())
+	p := page{shared: shared}
+	fmt.Fprintf(&p, "# Commands of %s\n\nGenerated from the program by `make docs`; do not edit.\n\n", root.Name())
 	root.InitDefaultCompletionCmd()
-	describe(&b, root, shared)
-	return append(bytes.TrimRight(b.Bytes(), "\n"), '\n')
+	p.describe(root)
+	return append(bytes.TrimRight(p.Bytes(), "\n"), '\n')
 }
 
-func describe(b *bytes.Buffer, c *cobra.Command, shared []*cobra.Command) {
-	long, flags, links := cmp.Or(c.Long, c.Short+"."), c.NonInheritedFlags(), ""
-	for _, s := range shared {
-		if strings.Contains(long, s.Long) {
-			long, flags = strings.Replace(long, s.Long, "", 1), without(flags, s.PersistentFlags())
-			anchor := strings.ReplaceAll(strings.ToLower(s.Short), " ", "-")
-			links += fmt.Sprintf("It also takes the [%s](#%s).\n\n", strings.ToLower(s.Short), anchor)
+// minRepeated is the least number of flags for which a command refers to an earlier one instead of repeating them.
+const minRepeated = 3
+
+// page is a reference page that is being written.
+type page struct {
+	bytes.Buffer
+	shared    []*cobra.Command
+	described []described
+}
+
+// described holds the flags whose descriptions are in a command's section.
+type described struct {
+	command *cobra.Command
+	flags   *pflag.FlagSet
+}
+
+// describe writes the sections of a command and of its subcommands.
+func (p *page) describe(c *cobra.Command) {
+	long, flags, inherited, links := cmp.Or(c.Long, c.Short+"."), c.NonInheritedFlags(), c.InheritedFlags(), ""
+	for _, s := range p.shared {
+		inherited = without(inherited, s.PersistentFlags())
+		if without(s.PersistentFlags(), flags).HasFlags() {
+			continue
 		}
+		long, flags = strings.Replace(long, s.Long, "", 1), without(flags, s.PersistentFlags())
+		subject, title := "It also takes", strings.ToLower(s.Short)
+		if c.HasAvailableSubCommands() {
+			subject = "It and its subcommands also take"
+		}
+		links += fmt.Sprintf("%s the [%s](#%s).\n\n", subject, title, strings.ReplaceAll(title, " ", "-"))
 	}
-	fmt.Fprintf(b, "## `%s`\n\n```\n%s\n\nUsage: %s\n", c.CommandPath(), strings.TrimSpace(long), c.UseLine())
+
+	fmt.Fprintf(p, "## `%s`\n\n```\n%s\n\nUsage: %s\n", c.CommandPath(), strings.TrimSpace(long), c.UseLine())
 	if c.Example != "" {
-		fmt.Fprintf(b, "\nExamples:\n%s\n", strings.Trim(c.Example, "\n"))
+		fmt.Fprintf(p, "\nExamples:\n%s\n", strings.Trim(c.Example, "\n"))
 	}
-	if usages := flags.FlagUsages(); usages != "" {
-		fmt.Fprintf(b, "\nFlags:\n%s", usages)
-	}
-	if c.HasAvailableInheritedFlags() {
+	p.writeFlags(c, flags)
+	if inherited.HasAvailableFlags() {
 		from := c.Parent()
 		for !from.HasAvailablePersistentFlags() {
 			from = from.Parent()
 		}
-		fmt.Fprintf(b, "\nInherits the flags of `%s`.\n", from.CommandPath())
+		fmt.Fprintf(p, "\nInherits the flags of `%s`.\n", from.CommandPath())
 	}
-	b.WriteString("```\n\n" + links)
+	p.WriteString("```\n\n" + links)
+
 	if !c.HasParent() {
-		for _, s := range shared {
-			fmt.Fprintf(b, "## %s\n\n```\n%s\n\nFlags:\n%s```\n\n", s.Short, strings.TrimSpace(s.Long), s.PersistentFlags().FlagUsages())
+		for _, s := range p.shared {
+			fmt.Fprintf(p, "## %s\n\n```\n%s\n\nFlags:\n%s```\n\n", s.Short, strings.TrimSpace(s.Long), s.PersistentFlags().FlagUsages())
 		}
 	}
 	if c.Name() == "completion" { // its subcommands have a page of boilerplate for each shell
@@ -74,16 +96,58 @@ func describe(b *bytes.Buffer, c *cobra.Command, shared []*cobra.Command) {
 	}
 	for _, sub := range c.Commands() {
 		if sub.IsAvailableCommand() && sub.Name() != "help" {
-			describe(b, sub, shared)
+			p.describe(sub)
 		}
 	}
 }
 
-// without returns the flags of all that are not in some.
+// writeFlags describes a command's flags. It only names those that an earlier command of the same family has described.
+func (p *page) writeFlags(c *cobra.Command, flags *pflag.FlagSet) {
+	var repeated []string
+	var source described
+	for _, d := range p.described {
+		same := names(without(flags, without(flags, d.flags)))
+		if family(d.command) == family(c) && len(same) >= minRepeated && len(same) > len(repeated) {
+			repeated, source = same, d
+		}
+	}
+	if repeated != nil {
+		flags = without(flags, source.flags)
+	}
+	p.described = append(p.described, described{c, flags})
+
+	if flags.HasAvailableFlags() {
+		fmt.Fprintf(p, "\nFlags:\n%s", flags.FlagUsages())
+	}
+	if repeated != nil {
+		fmt.Fprintf(p, "\nFlags as for `%s`:\n      %s\n", source.command.CommandPath(), strings.Join(repeated, " "))
+	}
+}
+
+// family returns the top-level command to which c belongs.
+func family(c *cobra.Command) *cobra.Command {
+	for c.HasParent() && c.Parent().HasParent() {
+		c = c.Parent()
+	}
+	return c
+}
+
+// names returns the flags that --help shows, as a user types them.
+func names(flags *pflag.FlagSet) (all []string) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			all = append(all, "--"+f.Name)
+		}
+	})
+	return all
+}
+
+// without returns the flags of all that some does not have with the same description and default.
 func without(all, some *pflag.FlagSet) *pflag.FlagSet {
 	rest := pflag.NewFlagSet("", pflag.ContinueOnError)
 	all.VisitAll(func(f *pflag.Flag) {
-		if some.Lookup(f.Name) == nil {
+		other := some.Lookup(f.Name)
+		if other == nil || other.Usage != f.Usage || other.DefValue != f.DefValue {
 			rest.AddFlag(f)
 		}
 	})

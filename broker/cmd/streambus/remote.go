@@ -30,7 +30,7 @@ type remote struct {
 
 const connectionHelp = `
 The command connects to --bootstrap-server (or its alias --brokers), else to $` + serversVariable + `, else to
-127.0.0.1:9092. It uses only the Kafka protocol, so it also works with other Kafka-compatible clusters; only the target of
+127.0.0.1:9092. Most commands use only the Kafka protocol, and also work with other Kafka-compatible clusters. The target of
 mirror must be StreamBus. Results go to stdout, and everything else to stderr. For scripts, use --format json. Tables also
 suit awk: unless stdout is a terminal, a space in any column but the last is printed as \x20. A narrow terminal
 gets fewer columns; a pipe gets all of them, with sizes in bytes.
