@@ -70,9 +70,7 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 		if part.text != "" {
 			fmt.Fprintf(w, "%s\n\n", part.text)
 		}
-		for _, t := range listed(part.tables) {
-			writeBuiltin(w, t)
-		}
+		writeChapter(w, part.title, listed(part.tables))
 	}
 	pageMetrics(w)
 	for _, t := range docTopics {
@@ -112,36 +110,91 @@ func pageContents(w io.Writer) {
 	fmt.Fprintln(w)
 }
 
-// anchor returns the link fragment of a built-in's heading.
-func anchor(name string) string { return strings.ReplaceAll(strings.ToLower(name), ".", "") }
+// anchor returns the link fragment of a heading.
+func anchor(heading string) string {
+	return strings.NewReplacer(".", "", ",", "", " ", "-").Replace(strings.ToLower(heading))
+}
 
-// writeBuiltin writes the Markdown section of one built-in.
-func writeBuiltin(w io.Writer, t *script.Builtin) {
-	fmt.Fprintf(w, "### `%s`\n\n%s", t.Name, t.Doc)
-	if t.Returns != "" {
-		fmt.Fprintf(w, " Returns %s.", t.Returns)
+// minShared is how many built-ins of a chapter must have the same result or argument for the chapter to describe it
+// once, at its top.
+const minShared = 4
+
+const argumentHeader = "| argument | type | default | description |\n|---|---|---|---|\n"
+
+// writeChapter writes what a chapter's built-ins have in common, and then the section of each.
+func writeChapter(w io.Writer, title string, builtins []*script.Builtin) {
+	// users lists the built-ins by each result and each argument's row that they could share.
+	users := map[string][]string{}
+	var results, rows []string
+	for _, t := range builtins {
+		users[t.Returns] = append(users[t.Returns], "`"+t.Name+"`")
+		if t.Returns != "" && len(users[t.Returns]) == minShared {
+			results = append(results, t.Returns)
+		}
+		for i := range t.Params {
+			if !movable(t, i) {
+				continue
+			}
+			row := argumentRow(t, i)
+			users[row] = append(users[row], t.Name)
+			if len(users[row]) == minShared {
+				rows = append(rows, row)
+			}
+		}
 	}
-	fmt.Fprintf(w, "\n\n```python\n%s\n```\n\n", t.Example)
-	if len(t.Params) == 0 && t.Rest == nil {
-		return
+
+	for _, result := range results {
+		fmt.Fprintf(w, "%s: each returns %s.\n\n", strings.Join(users[result], ", "), result)
 	}
-	fmt.Fprintf(w, "| argument | type | default | description |\n|---|---|---|---|\n")
+	if len(rows) > 0 {
+		fmt.Fprintf(w, "Several functions take these common arguments:\n\n%s%s\n", argumentHeader, strings.Join(rows, ""))
+	}
+	for _, t := range builtins {
+		fmt.Fprintf(w, "### `%s`\n\n%s", t.Name, t.Doc)
+		if t.Returns != "" && !slices.Contains(results, t.Returns) {
+			fmt.Fprintf(w, " Returns %s.", t.Returns)
+		}
+		fmt.Fprintf(w, "\n\n```python\n%s\n```\n\n", t.Example)
+		writeArguments(w, t, title, rows)
+	}
+}
+
+// movable reports whether parameter i can leave its built-in's table without hiding the order of the positional ones.
+func movable(t *script.Builtin, i int) bool { return i >= t.Max || (t.Max == 1 && t.Rest == nil) }
+
+// writeArguments writes the table of a built-in's arguments. It only names those that are among its chapter's rows.
+func writeArguments(w io.Writer, t *script.Builtin, chapter string, chapterRows []string) {
+	var own, common []string
 	for i, p := range t.Params {
-		def := "required"
-		if p.Default != nil {
-			def = "`" + p.Default.String() + "`"
+		row := argumentRow(t, i)
+		if movable(t, i) && slices.Contains(chapterRows, row) {
+			common = append(common, "`"+p.Name+"`")
+			continue
 		}
-		doc := paramDoc(p)
-		name := p.Name
-		if i >= t.Max {
-			name += " ="
-		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", name, p.TypeName(), cell(def), cell(doc))
+		own = append(own, row)
 		if i+1 == t.Max && t.Rest != nil {
-			fmt.Fprintf(w, "| `*%s` | %ss | | %s |\n", t.Rest.Name, t.Rest.TypeName(), cell(t.Rest.Doc))
+			own = append(own, fmt.Sprintf("| `*%s` | %ss | | %s |\n", t.Rest.Name, t.Rest.TypeName(), cell(t.Rest.Doc)))
 		}
 	}
-	fmt.Fprintln(w)
+	if len(common) > 0 {
+		fmt.Fprintf(w, "[Common arguments](#%s): %s.\n\n", anchor(chapter), strings.Join(common, ", "))
+	}
+	if len(own) > 0 {
+		fmt.Fprintf(w, "%s%s\n", argumentHeader, strings.Join(own, ""))
+	}
+}
+
+// argumentRow returns the table row of a built-in's parameter i.
+func argumentRow(t *script.Builtin, i int) string {
+	p := t.Params[i]
+	name, def := p.Name, "required"
+	if i >= t.Max {
+		name += " ="
+	}
+	if p.Default != nil {
+		def = "`" + p.Default.String() + "`"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, p.TypeName(), cell(def), cell(paramDoc(p)))
 }
 
 func cell(s string) string { return strings.ReplaceAll(strings.ReplaceAll(s, "|", "\\|"), "\n", " ") }
@@ -152,13 +205,18 @@ func pageMetrics(w io.Writer) {
 A threshold is "metric.statistic comparison value", with one of `+"`< <= > >=`"+`; "(none)" means that the statistic may be
 omitted. Some metrics accept a topic or group label: `+
 		"`produce.latency.p99{topic=payments} < 50ms`, `consume.lag.max{group=billing} < 50k`"+`.
-A latency has any percentile, such as p75 or p99.5. trend() and steady() need a metric with a per-second series.
+"latency" stands for min, mean, max and any percentile, such as p50 or p99.5.
+trend() and steady() need a metric with a per-second series.
 
 | metric | unit | statistics | labels | series | description |
 |---|---|---|---|---|---|
 `)
+	latency, _ := plan.LookupMetric("produce.latency")
 	for _, m := range plan.Metrics() {
 		stats := strings.Join(m.Stats, " ")
+		if slices.Equal(m.Stats, latency.Stats) {
+			stats = "latency"
+		}
 		if m.Bare {
 			stats = strings.TrimSpace("(none) " + stats)
 		}

@@ -31,7 +31,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// The page documents every built-in once, and its opening example is valid.
+// The page documents every built-in once, with all its arguments, and its opening example is valid.
 func TestPageIsComplete(t *testing.T) {
 	if _, err := script.Load(t.Context(), script.Options{Path: "x.star", Source: []byte(pageScript)}); err != nil {
 		t.Error(err)
@@ -44,6 +44,13 @@ func TestPageIsComplete(t *testing.T) {
 		}
 		if !strings.Contains(page.String(), "](#"+anchor(b.Name)+")") {
 			t.Errorf("no link to %s", b.Name)
+		}
+		_, section, _ := strings.Cut(page.String(), "### `"+b.Name+"`\n")
+		section, _, _ = strings.Cut(section, "\n##")
+		for i, p := range b.Params {
+			if !strings.Contains(section, "`"+p.Name) || !strings.Contains(page.String(), argumentRow(b, i)) {
+				t.Errorf("the page lacks the argument %s of %s", p.Name, b.Name)
+			}
 		}
 	}
 }
