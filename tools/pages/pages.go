@@ -88,7 +88,8 @@ func (p *page) describe(c *cobra.Command) {
 
 	if !c.HasParent() {
 		for _, s := range p.shared {
-			fmt.Fprintf(p, "## %s\n\n```\n%s\n\nFlags:\n%s```\n\n", s.Short, strings.TrimSpace(s.Long), s.PersistentFlags().FlagUsages())
+			text := strings.TrimSpace(s.Long) + "\n\nFlags:\n" + s.PersistentFlags().FlagUsages()
+			fmt.Fprintf(p, "## %s\n\n```\n%s```\n\n", s.Short, strings.TrimLeft(text, "\n"))
 		}
 	}
 	if c.Name() == "completion" { // its subcommands have a page of boilerplate for each shell
