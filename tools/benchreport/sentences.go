@@ -28,8 +28,8 @@ var features = []sentence{
 	{"Codec_Produce/codec=zstd/batch=64KiB", "**Validating zstd batches** takes {x-kafka} times Kafka's CPU time"},
 	{"Rules_Decision/rules=10000", "**Authorization** with 10,000 ACLs takes {ns/op}"},
 	{"FullSpeed/bytes=1024", "**loadscript** sends 1 KiB records {x-perf} times as fast as `kafka-producer-perf-test`"},
-	{"FullSpeed/json=nested", "**Nested JSON**, which loadscript generates for each record, is sent {x-perf} times as fast as " +
-		"that tool replays it from a file"},
+	{"FullSpeed/json=nested", "**Nested JSON:** loadscript generates each record, and that tool replays them from a file. " +
+		"The ratio of their rates is {x-perf}"},
 }
 
 // sentences writes a section with a list, in which each item ends with its source.

@@ -8,6 +8,9 @@ var stallUnits = []string{"worst-us", "max-flush-us", "max-timer-us", "steal-us"
 // shortestStall is in µs. The probes start up to 15 ms into a stall, so they cannot explain a shorter one.
 const shortestStall = 50_000
 
+// noStall is the cause of a worst request that is too short to explain.
+const noStall = "no stall"
+
 // heldBy names what held the worst request for at least half of its time. The machine comes first, because a machine
 // that stands still also lengthens a flush.
 func heldBy(values map[string]float64) string {
@@ -16,7 +19,7 @@ func heldBy(values map[string]float64) string {
 	case worst == 0:
 		return "unknown"
 	case worst < shortestStall:
-		return "no stall"
+		return noStall
 	case disk+machine < worst/2:
 		return "broker"
 	case machine >= min(worst/2, disk):

@@ -230,8 +230,9 @@ func (d *doc) targets(required []targetCheck) {
 	if rows := targetRows(withVerdict(required, targetMet)); len(rows) > 0 {
 		d.collapsed("The targets that are met", func() { d.table(targetHeadings, rows) })
 	}
-	if rows := stallRows(d.results); len(rows) > 0 {
-		d.collapsed(stallNote, func() { d.table(stallHeadings, rows) })
+	stalls := slices.DeleteFunc(stallRows(d.results), func(w tableRow) bool { return heldBy(w.from.values) == noStall })
+	if len(stalls) > 0 {
+		d.collapsed(stallNote, func() { d.table(stallHeadings, stalls) })
 	}
 }
 
