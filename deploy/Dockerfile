@@ -1,6 +1,6 @@
 # The programs, CA certificates, and a small shell for healthchecks and Testcontainers. From the repository's root:
 #
-#   docker build -f deploy/Dockerfile -t streambus .        # releases are at ghcr.io/streambus/streambus
+#   docker build -f deploy/Dockerfile -t streambus .
 #   docker run -d --name streambus -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -p 127.0.0.1:9645:9645 \
 #     -v streambus:/var/lib/streambus --read-only --cap-drop ALL \
 #     --security-opt no-new-privileges --security-opt seccomp=deploy/seccomp.json --ulimit nofile=1048576 --ulimit core=0 --stop-timeout 30 \

@@ -4,7 +4,6 @@ echo 0 >/proc/sys/user/max_user_namespaces
 mkdir /var/lib/streambus
 mount LABEL=data /var/lib/streambus
 
-ln -s streambus_1.2.4_*.deb "streambus_1.2.3_linux_$(dpkg --print-architecture).deb"
 guide install-package
 produce greetings hello
 prints '^streambus 700$' stat -c '%U %a' /var/lib/streambus
