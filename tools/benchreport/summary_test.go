@@ -45,14 +45,23 @@ func TestManualQuotesTheSummary(t *testing.T) {
 	wantAll(t, strings.Join(strings.Fields(got), " "), strings.Split(strings.Join(strings.Fields(sample), " "), "…")...)
 }
 
+func TestReadmeQuotesTheRecordedStorageSummary(t *testing.T) {
+	files, _ := filepath.Glob(recorded + "/*-storage-*.txt") // the pattern is valid
+	_, sample, found := strings.Cut(textOf(t, "../../README.md"), "```text\nFlushed")
+	if len(files) == 0 || !found {
+		t.Fatalf("%d recorded storage runs; the README has a sample: %t", len(files), found)
+	}
+	_, got := summaryOf(t, files[len(files)-1], 80)
+	wantAll(t, got, strings.SplitN(sample, "\n", 3)[:2]...)
+}
+
 // storage.txt is a default run of the storage suite, without the units that the summary does not show.
 func TestStorageSummaryIsOneScreen(t *testing.T) {
 	s, got := summaryOf(t, "testdata/storage.txt", 80)
 	if rows, lines := strings.Count(got, "\n  "), strings.Count(got, "\n"); rows != len(screenRows) || lines > 24 {
 		t.Errorf("%d rows in %d lines:\n%s", rows, lines, got)
 	}
-	_, sample, _ := strings.Cut(textOf(t, "../../README.md"), "```text\nFlushed")
-	wantAll(t, got, append(strings.SplitN(sample, "\n", 3)[:2], "1.24 ±26%  faster", "1.16 ±23%  no clear gain", "less memory")...)
+	wantAll(t, got, "1.24 ±26%  faster", "1.16 ±23%  no clear gain", "less memory")
 
 	s[0].config["filesystem"] = "tmpfs on /tmp"
 	wantAll(t, strings.Join(s[:1].pooled().warnings(), "\n"), "measures memory (tmpfs)")
