@@ -31,9 +31,10 @@ func TestDifferentialDocs(t *testing.T) {
 func differentialSection() string {
 	var b strings.Builder
 	b.WriteString("\n<!-- make docs generates this section from broker/clients/differential_*_test.go. -->\n\n" +
-		"`make test-differential` runs the [tested libraries](clients.md), aiokafka and @platformatic/kafka against three brokers of " +
-		"StreamBus and of Apache Kafka " + kafkaVersion + ". It compares the acknowledged, stored and consumed records, their order, " +
-		"the errors that reach the application, and the errors in Produce, Fetch and ListOffsets responses that make a client retry.\n\n" +
+		"`make test-differential` checks that clients behave on StreamBus as they do on Apache Kafka " + kafkaVersion + ". " +
+		"It runs the [tested libraries](clients.md), aiokafka and @platformatic/kafka through each situation below, on three brokers. " +
+		"It compares which records are acknowledged, stored and consumed, and their order. " +
+		"It also compares the errors that applications see, and the Produce, Fetch and ListOffsets errors that clients retry.\n\n" +
 		"| Situation | What happens |\n|---|---|\n")
 	for _, s := range situations {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", s.name, s.what)

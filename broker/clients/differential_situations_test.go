@@ -36,7 +36,7 @@ const pipelined = 12
 var situations = []situation{
 	{
 		name: "deleted-records", roles: "idempotent txn consumer",
-		what: "DeleteRecords removes all records of running producers, and those at a group's committed offsets.",
+		what: "DeleteRecords empties a topic that has running producers, and one that has committed offsets.",
 		run:  func(r *trial) { removeRecords(r, r.deleteRecords) },
 	},
 	{
@@ -61,7 +61,8 @@ var situations = []situation{
 	},
 	{
 		name: "expired-producer", roles: "idempotent txn", exclusive: true,
-		what: "Producers continue after they were idle for `producer.id.expiration.ms`, and again after their records were also deleted.",
+		what: "Producers stay idle until their IDs expire (`producer.id.expiration.ms`), and then send again. " +
+			"The test repeats this after deleting their records.",
 		run: func(r *trial) {
 			r.createTopic(r.output, spread)
 			r.send(pipelined)
@@ -81,9 +82,9 @@ var situations = []situation{
 	},
 	{
 		name: "below-min-isr", roles: "idempotent txn consumer", exclusive: true,
-		what: "A follower stops, and later returns. Meanwhile producers write to a partition below min ISR until that is lowered, " +
-			"and new consumers read a healthy topic together with one whose restarted leader cannot advance its high watermark. " +
-			"An operator asks for a preferred leader.",
+		what: "A stopped follower leaves partitions below `min.insync.replicas`. An operator requests a preferred leader election. " +
+			"New consumers read two topics: one is healthy, and the other's restarted leader cannot advance its high watermark. " +
+			"Producers' writes are refused until the test lowers `min.insync.replicas`.",
 		run: fallBelowMinISR,
 	},
 	{
@@ -129,7 +130,8 @@ var situations = []situation{
 	},
 	{
 		name: "expired-transactional-id", roles: "txn", long: true,
-		what:     "Producers other than Sarama begin two transactions after they were idle for `transactional.id.expiration.ms`.",
+		what: "Producers stay idle until their transactional IDs expire (`transactional.id.expiration.ms`). " +
+			"Each then attempts two transactions. Sarama is excluded, because it hangs on StreamBus and Kafka alike.",
 		settings: []string{"transactional.id.expiration.ms=20000", "transaction.remove.expired.transaction.cleanup.interval.ms=500"},
 		run: func(r *trial) {
 			// Sarama's send does not return within stuckAfter, on either product.
