@@ -85,7 +85,7 @@ func (w durability) rows(s set, loads []headline) (rows []tableRow) {
 			for _, r := range s.under(w.family + "/load=" + h.load + "/measure=" + m.name) {
 				if part(r.name, "peer") == w.peer {
 					title := prefix + m.title + r.extent() + r.setupNote()
-					rows = append(rows, tableRow{from: r, cells: []string{title, r.format("streambus") + latencyMiss(s, r), r.format("peer"),
+					rows = append(rows, tableRow{from: r, cells: []string{title, sideCell(r, "streambus") + latencyMiss(s, r), sideCell(r, "peer"),
 						ratioCell(r, "x-peer"), winner(r)}})
 					prefix = "… "
 				}
@@ -93,6 +93,14 @@ func (w durability) rows(s set, loads []headline) (rows []tableRow) {
 		}
 	}
 	return rows
+}
+
+// sideCell formats one side's median, and notes an overloaded round that the median would hide.
+func sideCell(r result, unit string) string {
+	if _, hi := r.span(unit); math.IsInf(hi, 1) && !math.IsInf(r.values[unit], 1) {
+		return r.format(unit) + " (at worst overloaded)"
+	}
+	return r.format(unit)
 }
 
 // latencyMiss notes if StreamBus misses a latency target at a fixed rate of records, beside the bare server's figure.

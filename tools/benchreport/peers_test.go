@@ -64,3 +64,11 @@ func TestBothDisksShowEachDurability(t *testing.T) {
 		"### One replica: neither flushing", "| 1 ms | 4 ms | 0.25 |  |", "| 8 ms | 4 ms | 2 (1.5–3) | Kafka |", "| 8 ms | overloaded |  | StreamBus |",
 		"**Kafka:** `defaults, a=1`", "`model with 125 MB/s", "say why: [p](../../bench/results/volume/p.txt)")
 }
+
+func TestAMedianDoesNotHideAnOverloadedRound(t *testing.T) {
+	dir := t.TempDir()
+	const bench = sustainedBench + "steady/measure=e2e-p99-us/better=less/peer=kafka 1 "
+	record(t, dir, "p.txt", "2026-01-01T00:00:00Z",
+		bench+"+Inf streambus 4000 peer +Inf x-peer", bench+"2000 streambus 4000 peer 0.5 x-peer", bench+"1000 streambus 4000 peer 0.25 x-peer")
+	wantAll(t, pageOf(t, dir), "| 2 ms (at worst overloaded) | 4 ms |")
+}

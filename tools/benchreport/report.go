@@ -86,11 +86,15 @@ func answers(s, volume set) (kafka, hardware answer) {
 	return kafka, hardware
 }
 
-// compare adds a part for each deployment and durability. Only the simplest deployment is open at first.
+// compare adds a part for each deployment and durability. Only the simplest deployment is open at first, and only it
+// shows StreamBus without flushing. The full tables have that mode for every deployment.
 func (a *answer) compare(s set, place string) {
 	for i, d := range deployments {
+		simplest := i == 0 && place == ""
 		for _, w := range durabilities {
-			a.add(d.title+place+": "+w.title, w.note, d.method, comparisonHeadings, w.rows(s, d.loads), i > 0 || place != "")
+			if simplest || w.family != "Unflushed" {
+				a.add(d.title+place+": "+w.title, w.note, d.method, comparisonHeadings, w.rows(s, d.loads), !simplest)
+			}
 		}
 	}
 }

@@ -230,7 +230,12 @@ func (d *doc) targets(required []targetCheck) {
 	if rows := targetRows(withVerdict(required, targetMet)); len(rows) > 0 {
 		d.collapsed("The targets that are met", func() { d.table(targetHeadings, rows) })
 	}
-	stalls := slices.DeleteFunc(stallRows(d.results), func(w tableRow) bool { return heldBy(w.from.values) == noStall })
+
+	// The targets apply to StreamBus with its defaults, so the stalls of other brokers and modes are left out.
+	stalls := slices.DeleteFunc(stallRows(d.results), func(w tableRow) bool {
+		side := part(w.from.name, "side")
+		return heldBy(w.from.values) == noStall || (side != "" && side != "streambus-fsync")
+	})
 	if len(stalls) > 0 {
 		d.collapsed(stallNote, func() { d.table(stallHeadings, stalls) })
 	}
