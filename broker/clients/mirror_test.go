@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	sbadmin "github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -29,15 +31,16 @@ var mirroredTopics = map[string]map[string]string{
 	"kept": {"cleanup.policy": "", "retention.bytes": "-2", "compression.gzip.level": "9", "local.retention.ms": "1000"},
 }
 
-// unmirroredSettings are the settings that MirrorMaker 2 excludes.
+// unmirroredSettings are the settings that MirrorMaker 2 excludes by default, and those that the guide adds.
 var unmirroredSettings = []string{
 	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
 	"min.insync.replicas", "unclean.leader.election.enable",
+	"flush.messages", "flush.ms", "remote.storage.enable",
 }
 
-// TestMirrorMaker migrates from Apache Kafka as the guide describes. MirrorMaker 2 must sync all topic settings,
-// including the source's defaults; 30-day-old records must survive where retention allows; and a consumer group must
-// resume at its translated offset.
+// TestMirrorMaker migrates from Apache Kafka as the guide describes. MirrorMaker 2 must sync the topic settings,
+// including the source's defaults, except those that would turn off flushing or tiered storage; 30-day-old records must
+// survive where retention allows; and a consumer group must resume at its translated offset.
 func TestMirrorMaker(t *testing.T) {
 	requireJars(t, "mirror")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*rowLimit)
@@ -72,6 +75,15 @@ func TestMirrorMaker(t *testing.T) {
 	for name := range mirroredTopics {
 		if diff := cmp.Diff(settingsOf(ctx, t, source, name), settingsOf(ctx, t, target, name)); diff != "" {
 			t.Errorf("settings of %s (-Kafka +StreamBus):\n%s", name, diff)
+		}
+		described, err := target.DescribeTopicConfigs(ctx, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range described[0].Configs {
+			if slices.Contains(unmirroredSettings, s.Key) && s.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				t.Errorf("topic %s overrides %s with Kafka's %s", name, s.Key, s.MaybeValue())
+			}
 		}
 	}
 	// MirrorMaker keeps few old offset syncs, so a translated offset may be behind but must not be ahead.
