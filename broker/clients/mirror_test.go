@@ -76,11 +76,7 @@ func TestMirrorMaker(t *testing.T) {
 		if diff := cmp.Diff(settingsOf(ctx, t, source, name), settingsOf(ctx, t, target, name)); diff != "" {
 			t.Errorf("settings of %s (-Kafka +StreamBus):\n%s", name, diff)
 		}
-		described, err := target.DescribeTopicConfigs(ctx, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, s := range described[0].Configs {
+		for _, s := range describeSettings(ctx, t, target, name) {
 			if slices.Contains(unmirroredSettings, s.Key) && s.Source == kmsg.ConfigSourceDynamicTopicConfig {
 				t.Errorf("topic %s overrides %s with Kafka's %s", name, s.Key, s.MaybeValue())
 			}
@@ -237,12 +233,8 @@ func offset(listed kadm.ListedOffsets, err error) (at int64) {
 // settingsOf returns a topic's effective settings, except unmirroredSettings and those that only StreamBus has.
 func settingsOf(ctx context.Context, t *testing.T, c *kadm.Client, topic string) map[string]string {
 	t.Helper()
-	all, err := c.DescribeTopicConfigs(ctx, topic)
-	if err != nil || all[0].Err != nil {
-		t.Fatal(err, all)
-	}
 	out := map[string]string{}
-	for _, s := range all[0].Configs {
+	for _, s := range describeSettings(ctx, t, c, topic) {
 		out[s.Key] = s.MaybeValue()
 	}
 	for _, key := range unmirroredSettings {
@@ -254,4 +246,14 @@ func settingsOf(ctx context.Context, t *testing.T, c *kadm.Client, topic string)
 		}
 	}
 	return out
+}
+
+// describeSettings returns all settings of a topic, with their sources.
+func describeSettings(ctx context.Context, t *testing.T, c *kadm.Client, topic string) []kadm.Config {
+	t.Helper()
+	all, err := c.DescribeTopicConfigs(ctx, topic)
+	if err != nil || all[0].Err != nil {
+		t.Fatal(err, all)
+	}
+	return all[0].Configs
 }
