@@ -100,13 +100,23 @@ func (c *Client) CreateACLs(ctx context.Context, rules []ACL) ([]ACL, error) {
 
 // DeleteACLs deletes the ACLs that match a filter, and returns them.
 func (c *Client) DeleteACLs(ctx context.Context, filter ACL) ([]ACL, error) {
-	r, err := filter.encode(true)
-	if err != nil {
-		return nil, err
+	return c.DeleteExactACLs(ctx, []ACL{filter})
+}
+
+// DeleteExactACLs deletes ACLs that the method ACLs has listed, and returns those that still existed. It sends one
+// request, because deleting the user's own ACLs could make a second one fail.
+func (c *Client) DeleteExactACLs(ctx context.Context, listed []ACL) ([]ACL, error) {
+	var filters []kafka.ACL
+	for _, a := range listed {
+		r, err := a.encode(true)
+		if err != nil {
+			return nil, err
+		}
+		filters = append(filters, r)
 	}
 	ctx, done := c.withTimeout(ctx)
 	defer done()
-	results, err := kafka.DeleteACLs(ctx, c.kgo, r)
+	results, err := kafka.DeleteACLs(ctx, c.kgo, filters...)
 	return c.changedACLs("delete", results, err, func(i int) ACL { return decodeACL(results[i].ACL) })
 }
 

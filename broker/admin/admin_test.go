@@ -61,7 +61,7 @@ func TestParseQuota(t *testing.T) {
 		want      float64
 	}{
 		{"producer_byte_rate", "1", 1}, {"producer_byte_rate", "0", 0}, {"consumer_byte_rate", "10MB", 10_000_000},
-		{"producer_byte_rate", "10MiB", 10_485_760},
+		{"producer_byte_rate", "10MiB", 10_485_760}, {"producer_byte_rate", "2.5 kB/s", 2500},
 		{"producer_byte_rate", "1.1MB", 1_100_000}, {"producer_byte_rate", "2.3GB", 2_300_000_000}, {"producer_byte_rate", "500kB", 500_000},
 		{"producer_byte_rate", "500KB", 500_000}, {"producer_byte_rate", "1KiB", 1024},
 		{"producer_byte_rate", "1GiB", 1 << 30}, {"producer_byte_rate", "7B", 7},
@@ -74,7 +74,7 @@ func TestParseQuota(t *testing.T) {
 	}
 	for _, c := range []struct{ key, text, wantText string }{
 		{"producer_byte_rate", "", "10MB"}, {"producer_byte_rate", "10mb", "10MB"}, {"producer_byte_rate", "10M", "MiB"},
-		{"producer_byte_rate", "10 MB", "10MB"},
+		{"producer_byte_rate", "1 0MB", "10MB"},
 		{"producer_byte_rate", "-1", "bytes per second"}, {"producer_byte_rate", "1e6", "bytes per second"},
 		{"producer_byte_rate", "NaN", "bytes per second"},
 		{"producer_byte_rate", "MB", "bytes per second"}, {"producer_byte_rate", "5%", "bytes per second"},
@@ -90,7 +90,7 @@ func TestParseQuota(t *testing.T) {
 
 func TestParseTopicPartitions(t *testing.T) {
 	t.Parallel()
-	for s, want := range map[string][]int32{"a": nil, "a:0": {0}, "a:0,5,2": {0, 5, 2}} {
+	for s, want := range map[string][]int32{"a": nil, "a:0": {0}, "a:0,5,2": {0, 5, 2}, " a : 1 2, a-3 ": {1, 2, 3}} {
 		topic, got, err := ParseTopicPartitions(s)
 		if diff := cmp.Diff(want, got); err != nil || topic != "a" || diff != "" {
 			t.Errorf("%q: %q, %v\n%s", s, topic, err, diff)

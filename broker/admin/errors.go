@@ -206,3 +206,15 @@ func deref[T any](p *T, none T) T {
 	}
 	return *p
 }
+
+// IsUnknownTopic reports whether an error says that a topic does not exist.
+func IsUnknownTopic(err error) bool { return errors.Is(err, kerr.UnknownTopicOrPartition) }
+
+// IsUnknownGroup reports whether an error says that a group does not exist.
+func IsUnknownGroup(err error) bool { return errors.Is(err, kerr.GroupIDNotFound) }
+
+// IsDenied reports whether an error says that the ACLs refused a call.
+func IsDenied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed)
+}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,6 +119,55 @@ func topicPartitions(topic string, partitions []int32) string {
 		s += fmt.Sprint(sep, p)
 	}
 	return s
+}
+
+// The values of GroupState.Type.
+const (
+	ConsumerGroup = "consumer" // of any protocol but that of share groups
+	ShareGroup    = "share"
+)
+
+// GroupState is what decides whether a group can be changed.
+type GroupState struct {
+	Type     string
+	Members  int
+	Assigned []string // the topics of the members' partitions
+}
+
+// GroupState describes a group.
+func (c *Client) GroupState(ctx context.Context, group string) (GroupState, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	g, err := groups.DescribeOne(ctx, c.kgo, group)
+	if err != nil {
+		return GroupState{}, c.explain("group "+group, err)
+	}
+	state := GroupState{Type: ConsumerGroup, Members: len(g.Members)}
+	if g.Type == groups.Share {
+		state.Type = ShareGroup
+	}
+	for _, m := range g.Members {
+		state.Assigned = append(state.Assigned, m.Assigned.Topics()...)
+	}
+	return state, nil
+}
+
+// CommittedOffset is a group's committed offset in one partition, or a share group's start offset.
+type CommittedOffset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// CommittedOffsets lists a group's offsets. Unlike Lags, it does not need the partitions' leaders.
+func (c *Client) CommittedOffsets(ctx context.Context, group string) (rows []CommittedOffset, err error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	fetched, err := c.groupOffsets(ctx, group)
+	for _, o := range fetched.Sorted() {
+		rows = append(rows, CommittedOffset{o.Topic, o.Partition, o.At})
+	}
+	return rows, c.explain("offsets of group "+group, cmp.Or(err, fetched.Error()))
 }
 
 // DeleteGroups deletes empty groups and their committed offsets.

@@ -47,6 +47,7 @@ const minMillis = 1_000_000_000_000
 //
 // Any time may follow an @.
 func ParsePosition(s string, now time.Time) (Position, error) {
+	s = strings.TrimSpace(s)
 	switch s {
 	case "start", "earliest", "beginning":
 		return Position{Kind: AtStart}, nil
@@ -78,6 +79,9 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 var (
 	groupedDigits = regexp.MustCompile(`^[+-]?\d{1,3}(,\d{3})+$`)
 	ageInDays     = regexp.MustCompile(`^(\d{1,4})([dw])(.*)$`)
+	spacedDigits  = regexp.MustCompile(`\d +\d`)
+
+	partitionSeparator = regexp.MustCompile(`\s*,\s*|\s+`)
 )
 
 // parseTime parses a time or an age.
@@ -100,6 +104,9 @@ func parseTime(text string, now time.Time) (time.Time, bool) {
 
 // before subtracts an age from now: a time.Duration, which may start with days or weeks and contain spaces.
 func before(now time.Time, age string) (time.Time, bool) {
+	if spacedDigits.MatchString(age) { // "1 2h" is not 12 hours
+		return now, false
+	}
 	age = strings.ReplaceAll(age, " ", "")
 	if m := ageInDays.FindStringSubmatch(age); m != nil {
 		days, _ := strconv.Atoi(m[1]) // four digits at most
@@ -131,17 +138,19 @@ func (c *Client) Interpret(ctx context.Context, topic string, at Position) (Posi
 	return Position{Kind: AtTime, Time: at.Time}, err
 }
 
-// ParseTopicPartitions parses TOPIC or TOPIC:0,1,5. It returns no partitions for the first form, which means all.
+// ParseTopicPartitions parses TOPIC or TOPIC:0,1,5. It returns no partitions for the first form, which means all. Spaces
+// separate partitions too, and a partition may be written as TOPIC-5.
 func ParseTopicPartitions(s string) (topic string, partitions []int32, err error) {
 	topic, list, some := strings.Cut(s, ":")
-	if topic == "" || some && list == "" {
+	topic = strings.TrimSpace(topic)
+	if topic == "" {
 		return "", nil, fmt.Errorf("%q must be TOPIC or TOPIC:PARTITION,…", s)
 	}
 	if !some {
 		return topic, nil, nil
 	}
-	for item := range strings.SplitSeq(list, ",") {
-		p, err := strconv.ParseInt(item, 10, 32)
+	for _, item := range partitionSeparator.Split(strings.TrimSpace(list), -1) {
+		p, err := strconv.ParseInt(strings.TrimPrefix(item, topic+"-"), 10, 32)
 		if err != nil || p < 0 {
 			return "", nil, fmt.Errorf("invalid partition %q: %q must be TOPIC or TOPIC:PARTITION,…", item, s)
 		}

@@ -64,11 +64,12 @@ func CheckQuotaKey(of Entity, key string) error {
 	return nil
 }
 
-var quantity = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)([A-Za-z%]*)$`)
+var quantity = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?([A-Za-z%]*)(?:/s)?$`)
 
 // byteUnits are the units of byte rates.
 var byteUnits = map[string]float64{
-	"": 1, "B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
+	"": 1, "B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12,
+	"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
 }
 
 // ParseQuota parses a quota value: bytes per second with an optional unit (10MB is 10,000,000, 10MiB is 10,485,760),

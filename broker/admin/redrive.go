@@ -56,7 +56,7 @@ const (
 // maxClockSkew is by how much the clock of a producer, or of another redrive, may differ.
 const maxClockSkew = time.Minute
 
-// Limits of the letters that are redriven together. An interruption can repeat that many jobs.
+// Limits of the letters that are redriven together. A crash can repeat that many jobs.
 const (
 	redriveLetters = 1000
 	redriveBytes   = 16 << 20
@@ -68,6 +68,8 @@ const (
 // It handles the letters that exist when it starts. Once their jobs are acknowledged, it notes them in the topic
 // ReceiptTopic, which it creates, so that later calls skip them. A letter that fails stays pending and holds back no
 // other. The rows are in the order of each partition of the dead-letter topic, and are valid even with an error.
+//
+// If ctx ends, it finishes the chunk of letters that it has begun, so that no job is produced twice.
 //
 // Concurrent calls take turns, and each skips the letters that another has redriven meanwhile.
 func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, error) {
@@ -98,6 +100,21 @@ func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, err
 			r.failed, r.firstFailure.Letter, r.firstFailure.Status))
 	}
 	return r.rows, err
+}
+
+// PendingLetters counts a group's dead letters that have not been redriven. Of the options, it uses only Group,
+// DeadLetterTopic and Topic.
+func (c *Client) PendingLetters(ctx context.Context, o RedriveOptions) (n int, err error) {
+	r := &redriver{c: c, o: RedriveOptions{Group: o.Group, DeadLetterTopic: o.DeadLetterTopic, Topic: o.Topic}}
+	if err := r.prepare(ctx); err != nil {
+		return 0, err
+	}
+	_, err = c.Consume(ctx, ConsumeOptions{Topic: r.o.DeadLetterTopic, From: Position{Kind: AtStart}, ToEnd: true}, func(rec *Record) error {
+		r.add(rec)
+		n, r.chunk = n+len(r.chunk), r.chunk[:0]
+		return nil
+	})
+	return n, cmp.Or(err, ctx.Err())
 }
 
 // redriver is the state of a Redrive call.
@@ -239,7 +256,7 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 			return err
 		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline)
+		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), deadline) // an abandoned job would get no receipt
 		defer cancel()
 	}
 	byPartition := map[jobID][]*deadLetter{}

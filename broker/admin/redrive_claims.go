@@ -49,7 +49,8 @@ func (r *receipts) claim(ctx context.Context, group string, waiting func(atMost 
 			_ = sleep.For(ctx, claimPoll)
 		} else {
 			r.own, deadline = rand.Text(), time.Now().Add(work)
-			err = r.append(ctx, receipt{Group: group, Claim: r.own, Seconds: int32((work + claimGrace).Seconds()), Ends: r.holder.id})
+			x := receipt{Group: group, Claim: r.own, Seconds: int32((work + claimGrace).Seconds()), Ends: r.holder.id}
+			err = r.append(context.WithoutCancel(ctx), x) // an abandoned claim would block the next redrive
 			if err != nil {
 				return deadline, err
 			}

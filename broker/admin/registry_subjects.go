@@ -74,6 +74,12 @@ func (r *Registry) Version(ctx context.Context, subject string, version int) (Sc
 	return r.versionResult(r.http.Version(ctx, subject, version))
 }
 
+// Lacks reports whether the registry says that a subject has no live version.
+func (r *Registry) Lacks(ctx context.Context, subject string) bool {
+	_, err := r.Version(ctx, subject, LatestVersion)
+	return isNotFound(err)
+}
+
 // SchemaByID returns the schema with an ID or a GUID. subject, which may be empty, selects the context of an ID.
 func (r *Registry) SchemaByID(ctx context.Context, id, subject string) (SchemaVersion, error) {
 	return r.versionResult(r.http.SchemaByID(ctx, id, subject))

@@ -233,43 +233,6 @@ func (c *Client) AddPartitions(ctx context.Context, total int, dryRun bool, topi
 	return rows, errors.Join(errs...)
 }
 
-// Trimmed is a partition's log start offset after a trim.
-type Trimmed struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Start     int64  `json:"start"`
-}
-
-// Trim permanently deletes the records before a position. No partitions means all.
-func (c *Client) Trim(ctx context.Context, topic string, partitions []int32, to Position) ([]Trimmed, error) {
-	if to.Shift || to.Kind == AtStart {
-		return nil, fmt.Errorf("trim %s: specify an offset, a time or end; start and relative positions are not allowed", topic)
-	}
-	ctx, done := c.withTimeout(ctx)
-	defer done()
-	at, err := c.resolve(ctx, topic, partitions, to)
-	if err != nil {
-		return nil, err
-	}
-	var offsets kadm.Offsets
-	for p, o := range at {
-		offsets.AddOffset(topic, p, o, -1)
-	}
-	all, err := c.kadm.DeleteRecords(ctx, offsets)
-	if err != nil {
-		return nil, c.explain("trim "+topic, err)
-	}
-	rows, errs := []Trimmed{}, []error{}
-	for _, r := range all.Sorted() {
-		if r.Err != nil {
-			errs = append(errs, c.explain(fmt.Sprintf("trim %s-%d", r.Topic, r.Partition), r.Err))
-			continue
-		}
-		rows = append(rows, Trimmed{r.Topic, r.Partition, r.LowWatermark})
-	}
-	return rows, errors.Join(errs...)
-}
-
 // resolve returns the offset of a position in each partition. No partitions means all.
 func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, to Position) (map[int32]int64, error) {
 	known, err := c.lookupTopics(ctx, []string{topic})
