@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/console/aclclient"
-	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 
 func aclCommand() *cobra.Command {
@@ -130,52 +130,11 @@ func (u *aclFlags) principals(a admin.ACL, filter bool) (all []admin.ACL) {
 	return all
 }
 
-// wildcardWarnings warns of names that end in "*", which Kafka matches literally.
-func (u *aclFlags) wildcardWarnings() (all []string) {
-	for _, name := range []string{u.topic, u.group, u.transactionalID} {
-		if len(name) > 1 && strings.HasSuffix(name, "*") {
-			all = append(all, fmt.Sprintf("%q is matched literally; to match by prefix, use: %s --prefixed", name,
-				strings.TrimRight(name, "*")))
-		}
-	}
-	return all
-}
-
-// warnUnmatchable prints a warning for each ACL that no request can match.
-func warnUnmatchable(ctx context.Context, c *cobra.Command, client *admin.Client, all []admin.ACL) {
-	if slices.ContainsFunc(all, func(a admin.ACL) bool { return strings.HasPrefix(a.Principal, acl.GroupPrefix) }) {
-		warnOfGroups(ctx, c, client)
-	}
-	for _, a := range all {
-		rule, err := acl.Parse(a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
-		if why := rule.Unmatchable(true); err == nil && why != "" {
-			fmt.Fprintf(messages(c), "warning: ACL %q matches no request: %s\n", rule, why)
-		}
-	}
-}
-
 // warnOfGroups prints a warning if the cluster ignores the ACLs of groups. A failure to find out is not worth an error.
 func warnOfGroups(ctx context.Context, c *cobra.Command, a *admin.Client) {
 	if warning, _ := a.GroupACLsWarning(ctx); warning != "" {
 		fmt.Fprintln(messages(c), "warning:", warning)
 	}
-}
-
-// unknownUserWarnings warns of allowed users that have no SCRAM credential. It skips the names of certificates and
-// workloads, which the cluster cannot list.
-func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (all []string) {
-	known, err := a.Users(ctx)
-	if err != nil || len(known) == 0 {
-		return nil
-	}
-	for _, p := range u.allow {
-		name, isUser := strings.CutPrefix(aclclient.Principal(p), "User:")
-		if isUser && name != "*" && name != "ANONYMOUS" && !strings.ContainsAny(name, "=:") && !slices.ContainsFunc(known,
-			func(k admin.User) bool { return k.User == name }) {
-			all = append(all, fmt.Sprintf("user %s has no SCRAM credential; create one with `streambus user create %s`", name, name))
-		}
-	}
-	return all
 }
 
 func aclList(r *remote) *cobra.Command {
@@ -189,30 +148,12 @@ func aclList(r *remote) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		all, err := unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
-		warnUnmatchable(ctx, c, a, all)
+		all, err := change.FindACLs(ctx, a, filters)
+		printWarnings(c, change.Unmatchable(ctx, a, all)...)
 		return all, err
 	})
 	u.flags(c)
 	return c
-}
-
-// unionACLs returns the distinct ACLs that f returns for the filters.
-func unionACLs(filters []admin.ACL, f func(admin.ACL) ([]admin.ACL, error)) (all []admin.ACL, err error) {
-	seen := map[admin.ACL]bool{}
-	for _, filter := range filters {
-		some, err := f(filter)
-		for _, a := range some {
-			if !seen[a] {
-				seen[a] = true
-				all = append(all, a)
-			}
-		}
-		if err != nil {
-			return all, err
-		}
-	}
-	return all, nil
 }
 
 func aclCreate(r *remote) *cobra.Command {
@@ -225,17 +166,12 @@ func aclCreate(r *remote) *cobra.Command {
   streambus acl create --deny mallory --operation all --topic '*'
   streambus acl create --allow etl --operation write --topic etl- --prefixed`,
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
+	c.RunE = reporting(r, func(ctx context.Context, a *admin.Client, _ []string) (change.Report, error) {
 		all, err := u.list(false)
 		if err != nil {
-			return nil, err
+			return change.Report{}, err
 		}
-		for _, warning := range append(u.wildcardWarnings(), u.unknownUserWarnings(ctx, a)...) {
-			fmt.Fprintln(messages(c), "warning:", warning)
-		}
-		created, err := a.CreateACLs(ctx, all)
-		warnUnmatchable(ctx, c, a, created)
-		return created, err
+		return change.CreateACLs(ctx, a, all)
 	})
 	u.flags(c)
 	c.Flags().BoolVar(&u.produce, "produce", false,
@@ -251,19 +187,12 @@ func aclDelete(r *remote) *cobra.Command {
 		Long:    "Delete the ACLs that match the flags. An omitted flag matches everything. To preview, run `streambus acl list` with the same flags.",
 		Example: "  streambus acl delete --allow alice --topic orders --yes",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
 		filters, err := u.list(true)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		fit, err := unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
-		if err != nil || len(fit) == 0 {
-			return nil, err
-		}
-		if err := r.confirm(c, "delete %d ACLs", len(fit)); err != nil {
-			return nil, err
-		}
-		return unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.DeleteACLs(ctx, f) })
+		return r.carryOut(ctx, c, a, change.DeleteACLs(filters))
 	})
 	u.flags(c)
 	r.yesFlag(c)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/internal/columns"
 )
@@ -88,17 +89,18 @@ func setCommand() *cobra.Command {
 	var dry bool
 	c := &cobra.Command{
 		Use: "set KEY=VALUE...", Short: "Change settings of a topic, group or broker", Args: cobra.MinimumNArgs(1),
-		Long: "Change settings of a topic, group or broker. The change is atomic.\n" + connectionHelp,
+		Long: "Change settings of a topic, group or broker. The change is atomic. A key that ends in .ms also takes a duration such as\n" +
+			"7d or 1h 30m, and one that ends in .bytes a size such as 10GB or 1GiB.\n" + connectionHelp,
 		Example: `  streambus config set --topic orders retention.ms=3600000 cleanup.policy=compact,delete
   streambus config set --group workers share.redelivery.backoff.ms=1000 share.delivery.count.limit=8
   streambus config set --all-brokers default.replication.factor=3 min.insync.replicas=2`,
 	}
-	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
+	c.RunE = reporting(&r.remote, func(ctx context.Context, a *admin.Client, args []string) (change.Report, error) {
 		of, err := r.of()
 		if err != nil {
-			return nil, err
+			return change.Report{}, err
 		}
-		return alterSettings(ctx, c, a, of, args, nil, dry)
+		return alterSettings(ctx, a, of, args, nil, dry)
 	})
 	r.flags(c)
 	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
@@ -113,12 +115,12 @@ func unsetCommand() *cobra.Command {
 		Long:    "Reset settings of a topic, group or broker to their defaults. The change is atomic.\n" + connectionHelp,
 		Example: "  streambus config unset --topic orders retention.ms",
 	}
-	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
+	c.RunE = reporting(&r.remote, func(ctx context.Context, a *admin.Client, args []string) (change.Report, error) {
 		of, err := r.of()
 		if err != nil {
-			return nil, err
+			return change.Report{}, err
 		}
-		return alterSettings(ctx, c, a, of, nil, args, dry)
+		return alterSettings(ctx, a, of, nil, args, dry)
 	})
 	r.flags(c)
 	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")

@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 )
 
 func groupCommand() *cobra.Command {
@@ -84,11 +84,8 @@ func groupDelete(r *remote) *cobra.Command {
 		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Args: cobra.MinimumNArgs(1),
 		Example: "  streambus group delete billing --yes",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
-		if err := r.confirm(c, "delete the groups %s and their committed offsets", strings.Join(args, ", ")); err != nil {
-			return nil, err
-		}
-		return a.DeleteGroups(ctx, args...)
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+		return r.carryOut(ctx, c, a, change.DeleteGroups(args))
 	})
 	r.yesFlag(c)
 	return c
@@ -110,55 +107,30 @@ A share group delivers all records from the new offsets on, including those that
   streambus group reset-offsets billing --topic orders:0,1 --to -1000 --execute  # reprocess 1000 records`,
 	}
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
-		scope, err := scopeOf(topics)
-		if err != nil {
-			return err
-		}
 		if to == "" {
 			return fmt.Errorf("%w: specify a position, as in --to start or --to @-1h", errUsage)
 		}
-		target, err := admin.ParsePosition(to, time.Now())
-		if err != nil {
-			return fmt.Errorf("%w: --to: %w", errUsage, err)
+		reset := change.ResetOffsets{Group: args[0], Topics: topics, To: to, Share: share}
+		plan, err := reset.Plan(ctx, a)
+		if !execute && errors.Is(err, change.ErrMembers) {
+			plan.Warnings, err = append(plan.Warnings, err.Error()), nil
 		}
-		plan, err := a.PlanReset(ctx, args[0], scope, target)
 		if err != nil {
 			return err
 		}
-		if execute {
-			reset := a.ResetOffsets
-			if share {
-				reset = a.ResetShareOffsets
-			}
-			if err := reset(ctx, args[0], plan); err != nil {
-				return err
-			}
-		} else {
-			fmt.Fprintln(messages(c), "dry run: nothing was changed; pass --execute to commit these offsets")
+		if !execute {
+			fmt.Fprintln(messages(c), "dry run: nothing was changed; pass --execute to", plan.Summary)
+			return r.printReport(c, plan.Report, nil)
 		}
-		return printRows(c, r.format, plan)
+		report, err := reset.Apply(ctx, a, plan.Token)
+		return r.printSummarized(c, report, err)
 	})
-	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` to reset; repeatable (default: all with a committed offset)")
+	c.Flags().StringArrayVar(&topics, "topic", nil,
+		"`TOPIC[:PARTITION,...]` or TOPIC-PARTITION to reset; repeatable (default: all with a committed offset)")
 	c.Flags().StringVar(&to, "to", "", "`POSITION` to reset to")
 	c.Flags().BoolVar(&execute, "execute", false, "commit the new offsets")
 	c.Flags().BoolVar(&share, "share", false, "if the group does not exist, create a share group instead of a consumer group")
 	return c
-}
-
-func scopeOf(topics []string) (admin.Scope, error) {
-	scope := admin.Scope{}
-	for _, t := range topics {
-		name, partitions, err := admin.ParseTopicPartitions(t)
-		if err != nil {
-			return nil, fmt.Errorf("%w: --topic: %w", errUsage, err)
-		}
-		if before, named := scope[name]; len(partitions) == 0 || named && len(before) == 0 {
-			scope[name] = nil // all partitions
-			continue
-		}
-		scope[name] = append(scope[name], partitions...)
-	}
-	return scope, nil
 }
 
 func groupDeleteOffsets(r *remote) *cobra.Command {
@@ -168,18 +140,11 @@ func groupDeleteOffsets(r *remote) *cobra.Command {
 		Short: "Delete a group's committed offsets for topics", Args: cobra.ExactArgs(1),
 		Example: "  streambus group delete-offsets billing --topic orders --yes",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.DeletedOffset, error) {
-		scope, err := scopeOf(topics)
-		if err != nil {
-			return nil, err
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+		if len(topics) == 0 {
+			return fmt.Errorf("%w: specify the topics with --topic", errUsage)
 		}
-		if len(scope) == 0 {
-			return nil, fmt.Errorf("%w: specify the topics with --topic", errUsage)
-		}
-		if err := r.confirm(c, "delete the committed offsets of group %s for %s", args[0], strings.Join(topics, ", ")); err != nil {
-			return nil, err
-		}
-		return a.DeleteOffsets(ctx, args[0], scope)
+		return r.carryOut(ctx, c, a, change.DeleteOffsets{Group: args[0], Topics: topics})
 	})
 	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` whose offsets to delete; repeatable")
 	r.yesFlag(c)

@@ -37,14 +37,17 @@ func (f *format) Set(s string) error {
 func (f *format) Type() string { return "text|json" }
 
 // printRows prints a slice of structs as one JSON array, or as a table.
-func printRows[T any](c *cobra.Command, f format, all []T) error {
+func printRows[T any](c *cobra.Command, f format, all []T) error { return printTable(c, f, all) }
+
+// printTable is printRows for a slice whose type is known only at run time.
+func printTable(c *cobra.Command, f format, rows any) error {
 	if f.json {
-		if all == nil {
-			all = []T{}
+		if reflect.ValueOf(rows).IsNil() {
+			rows = []any{}
 		}
-		return printJSON(c.OutOrStdout(), all)
+		return printJSON(c.OutOrStdout(), rows)
 	}
-	_, err := io.WriteString(c.OutOrStdout(), renderRows(all, columns.Of(c.OutOrStdout())))
+	_, err := io.WriteString(c.OutOrStdout(), renderRows(rows, columns.Of(c.OutOrStdout())))
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 )
 
 // copyHelp is the part of the help that produce and consume share.
@@ -49,8 +50,8 @@ is a tombstone, which deletes its key from a compacted topic.
   streambus topic produce orders --compression zstd < lines.txt
   streambus topic produce orders --encode < orders.ndjson`,
 		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
-			p.Topic = args[0]
-			if p.HeaderList, err = headerList(headers); err != nil {
+			p.Topic = strings.TrimSpace(args[0])
+			if p.HeaderList, err = change.Headers(headers); err != nil {
 				return err
 			}
 			p.Layout = unescape(p.Layout)
@@ -83,24 +84,13 @@ is a tombstone, which deletes its key from a compacted topic.
 	c.Flags().StringVar(&p.Layout, "layout", `%v\n`, "input format of each record")
 	c.Flags().StringVar(&null, "null", "", "treat a key or value equal to this `TEXT` as null")
 	c.Flags().Int32Var(&p.Partition, "partition", -1, "partition to produce to; -1 uses the layout's %p, or else the key")
+	tidyNumbers(c, "partition")
 	c.Flags().StringArrayVar(&headers, "header", nil, "add the header `KEY=VALUE` to every record; repeatable")
 	c.Flags().StringVar(&p.Compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	c.Flags().StringVar(&p.Acks, "acks", "all", "required acknowledgements: all, leader or none")
 	encode.add(c)
 	r.registryFlag(c.Flags())
 	return c
-}
-
-// headerList parses KEY=VALUE flags, keeping their order and duplicate keys.
-func headerList(items []string) (all []admin.Header, err error) {
-	for _, item := range items {
-		if _, err := parsePairs("header", []string{item}); err != nil {
-			return nil, err
-		}
-		k, v, _ := strings.Cut(item, "=")
-		all = append(all, admin.Header{Key: k, Value: []byte(v)})
-	}
-	return all, nil
 }
 
 // unescape expands \n, \t, \r and \0, which a shell passes through. It leaves other escapes to the layout parser.

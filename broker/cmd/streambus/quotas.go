@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 )
 
 const quotaKeysHelp = `
@@ -64,29 +65,16 @@ func quotasSet(r *remote) *cobra.Command {
   streambus cluster quotas set --ip 10.0.0.7 connection_creation_rate=20`,
 		ValidArgsFunction: completeQuotas("="),
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.AlteredQuota, error) {
+	c.RunE = reporting(r, func(ctx context.Context, a *admin.Client, args []string) (change.Report, error) {
 		of, err := requiredEntity(c)
 		if err != nil {
-			return nil, err
+			return change.Report{}, err
 		}
 		if len(args) == 0 {
-			return nil, fmt.Errorf("%w: specify quotas as KEY=VALUE; valid keys for %s: %s", errUsage, of,
+			return change.Report{}, fmt.Errorf("%w: specify quotas as KEY=VALUE; valid keys for %s: %s", errUsage, of,
 				strings.Join(admin.QuotaKeys(of), ", "))
 		}
-		values := map[string]float64{}
-		for _, arg := range args {
-			key, text, ok := strings.Cut(arg, "=")
-			if err := admin.CheckQuotaKey(of, key); err != nil {
-				return nil, fmt.Errorf("%w: %w", errUsage, err)
-			}
-			if !ok {
-				return nil, fmt.Errorf("%w: %s: must be KEY=VALUE; to remove a quota, use `streambus cluster quotas remove`", errUsage, arg)
-			}
-			if values[key], err = admin.ParseQuota(key, text); err != nil {
-				return nil, fmt.Errorf("%w: %w", errUsage, err)
-			}
-		}
-		return a.AlterQuotas(ctx, of, values, nil, dry)
+		return change.SetQuotas(ctx, a, of, args, dry)
 	})
 	entityFlags(c)
 	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
@@ -105,21 +93,16 @@ A less specific quota may apply afterwards. A quota that was not set is shown as
   streambus cluster quotas remove --ip 10.0.0.7 connection_creation_rate`,
 		ValidArgsFunction: completeQuotas(""),
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.AlteredQuota, error) {
+	c.RunE = reporting(r, func(ctx context.Context, a *admin.Client, args []string) (change.Report, error) {
 		of, err := requiredEntity(c)
 		if err != nil {
-			return nil, err
+			return change.Report{}, err
 		}
 		if len(args) == 0 {
-			return nil, fmt.Errorf("%w: specify the quotas to remove; valid keys for %s: %s", errUsage, of,
+			return change.Report{}, fmt.Errorf("%w: specify the quotas to remove; valid keys for %s: %s", errUsage, of,
 				strings.Join(admin.QuotaKeys(of), ", "))
 		}
-		for _, key := range args {
-			if err := admin.CheckQuotaKey(of, key); err != nil {
-				return nil, fmt.Errorf("%w: %w", errUsage, err)
-			}
-		}
-		return a.AlterQuotas(ctx, of, nil, args, dry)
+		return change.RemoveQuotas(ctx, a, of, args, dry)
 	})
 	entityFlags(c)
 	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 )
 
 func groupRedrive(r *remote) *cobra.Command {
@@ -36,36 +37,30 @@ and CREATE, READ and WRITE on the .redriven topic.
   streambus group redrive workers --letters 0:17,0:20-25  # only these, as the dry run names them
   streambus group redrive workers --from @-2h --where 'key:customer-7' --max 100`,
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) (rows []admin.Redriven, err error) {
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
 		o.Group = args[0]
 		if o.From, err = admin.ParsePosition(from, time.Now()); err != nil {
-			return nil, fmt.Errorf("%w: --from: %w", errUsage, err)
+			return fmt.Errorf("%w: --from: %w", errUsage, err)
 		}
-		if o.Letters, err = admin.ParseLetters(letters); err != nil {
-			return nil, fmt.Errorf("%w: --letters: %w", errUsage, err)
-		} else if len(o.Letters) == 0 && c.Flags().Changed("letters") {
-			return nil, fmt.Errorf("%w: --letters is empty; omit it to select all letters", errUsage)
+		if strings.Trim(letters, ", \t\r\n") == "" && c.Flags().Changed("letters") {
+			return fmt.Errorf("%w: --letters is empty; omit it to select all letters", errUsage)
 		}
 		if o.Filter, err = recordFilter(where); err != nil {
-			return nil, fmt.Errorf("%w: --where: %w", errUsage, err)
+			return fmt.Errorf("%w: --where: %w", errUsage, err)
 		}
-		redriven, shown := 0, time.Now()
+		shown := time.Now()
 		o.Progress = func(n int) {
-			if redriven = n; !o.DryRun && time.Since(shown) >= 2*time.Second {
+			if !o.DryRun && time.Since(shown) >= 2*time.Second {
 				shown = time.Now()
 				fmt.Fprintf(messages(c), "redriven so far: %d\n", n)
 			}
 		}
-		o.Warn = func(text string) { fmt.Fprintln(messages(c), "warning:", text) }
-		switch rows, err = a.Redrive(ctx, o); {
-		case len(rows) == 0 && err == nil:
-			fmt.Fprintf(messages(c), "group %s has no pending dead letters that match\n", o.Group)
-		case len(rows) > 0 && o.DryRun:
-			fmt.Fprintln(messages(c), "dry run: nothing was produced")
-		case len(rows) > 0:
-			fmt.Fprintf(messages(c), "jobs redriven: %d\n", redriven)
+
+		report, err := change.Redrive{Options: o, Letters: letters, Warn: func(text string) { printWarnings(c, text) }}.Run(ctx, a)
+		if o.DryRun && !report.Nothing {
+			report.Summary = "dry run: nothing was produced; without --dry-run this would " + report.Summary
 		}
-		return rows, err
+		return r.printSummarized(c, report, err)
 	})
 	f := c.Flags()
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the letters that would be redriven, and change nothing")
@@ -77,16 +72,4 @@ and CREATE, READ and WRITE on the .redriven topic.
 	f.BoolVar(&o.Again, "again", false, "include the letters that were redriven before")
 	f.StringVar(&o.DeadLetterTopic, "dead-letter-topic", "", "read the letters from this `TOPIC` (default: the group's setting)")
 	return c
-}
-
-// warnCompactedDeadLetters warns of a dead-letter topic that works, but loses letters that a redrive would need. The
-// setting has succeeded, so an error here is not the command's.
-func warnCompactedDeadLetters(ctx context.Context, c *cobra.Command, a *admin.Client, topic string) {
-	if topic == "" {
-		return
-	}
-	if s, _ := a.Settings(ctx, admin.Resource{Topic: topic}, true, "cleanup.policy"); len(s) == 1 && strings.Contains(s[0].Value, "compact") {
-		fmt.Fprintf(messages(c), "warning: %s is compacted, so it refuses dead letters without a key, and keeps only the latest "+
-			"of each key; set cleanup.policy=delete on it\n", topic)
-	}
 }

@@ -153,16 +153,3 @@ func parent(use, short, long string, all ...*cobra.Command) *cobra.Command {
 	c.AddCommand(all...)
 	return c
 }
-
-// parsePairs parses the KEY=VALUE items of a flag.
-func parsePairs(flag string, items []string) (map[string]string, error) {
-	out := map[string]string{}
-	for _, item := range items {
-		k, v, ok := strings.Cut(item, "=")
-		if !ok || k == "" {
-			return nil, fmt.Errorf("%w: --%s %s: must be KEY=VALUE", errUsage, flag, item)
-		}
-		out[k] = v
-	}
-	return out, nil
-}

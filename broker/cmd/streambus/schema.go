@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/wire/schema"
 )
 
 // registryVariable is the environment variable with the default of --schema-registry.
@@ -59,7 +59,7 @@ type registryCommand func(ctx context.Context, c *cobra.Command, registry *admin
 // withRegistry is withClient for a command that uses the schema registry.
 func (r *remote) withRegistry(f registryCommand) func(*cobra.Command, []string) error {
 	return r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
-		if len(args) > 0 && args[0] == "" { // as from an unset shell variable; it would select the whole registry
+		if len(args) > 0 && strings.TrimSpace(args[0]) == "" { // as from an unset shell variable; it would select the whole registry
 			return fmt.Errorf("%w: the subject is empty", errUsage)
 		}
 		registry, err := r.openRegistry(ctx, a)
@@ -84,6 +84,7 @@ func (v *versionFlag) String() string {
 
 // Set implements pflag.Value.
 func (v *versionFlag) Set(s string) error {
+	s = change.Digits(s)
 	n, err := strconv.ParseInt(s, 10, 32)
 	if s == "latest" {
 		n = admin.LatestVersion
@@ -96,25 +97,6 @@ func (v *versionFlag) Set(s string) error {
 
 // Type implements pflag.Value.
 func (v *versionFlag) Type() string { return "N|latest" }
-
-// versionRow is a version without its schema.
-type versionRow struct {
-	Subject string      `json:"subject"`
-	Version int         `json:"version"`
-	ID      int         `json:"id"`
-	Type    schema.Type `json:"type"`
-	State   string      `json:"state"`
-}
-
-func versionRows(versions ...admin.SchemaVersion) (rows []versionRow) {
-	for _, v := range versions {
-		rows = append(rows, versionRow{v.Subject, v.Version, v.ID, v.Type, "active"})
-		if v.Deleted {
-			rows[len(rows)-1].State = "soft-deleted"
-		}
-	}
-	return rows
-}
 
 func schemaRegister(r *remote) *cobra.Command {
 	var file schemaFile
@@ -135,7 +117,7 @@ changes nothing. The registry refuses a schema that violates the subject's compa
 			if err != nil {
 				return err
 			}
-			return printRows(c, r.format, versionRows(v))
+			return r.printReport(c, change.Registered(v), nil)
 		}),
 	}
 	file.flags(c)
@@ -159,6 +141,9 @@ with the place in the schema and a remedy, and exits with code 1. Run it in a bu
 			}
 			v.Version = int(version)
 			reasons, err := registry.Check(ctx, v)
+			if err == nil && reasons == nil && registry.Lacks(ctx, v.Subject) {
+				printWarnings(c, change.NoSubject(v.Subject).Summary)
+			}
 			switch {
 			case err != nil:
 				return err
@@ -194,7 +179,7 @@ func schemaList(r *remote) *cobra.Command {
 				}
 			}
 			versions, err := registry.Versions(ctx, subjects, deleted, len(args) == 0)
-			return printResult(c, r, versionRows(versions...), err)
+			return printResult(c, r, change.VersionRows(versions...), err)
 		}),
 	}
 	c.Flags().BoolVar(&deleted, "deleted", false, "include soft-deleted versions")
@@ -242,11 +227,6 @@ subject only selects the context in which to look.`,
 func schemaDelete(r *remote) *cobra.Command {
 	var version versionFlag
 	var permanent bool
-	type row struct {
-		Subject  string `json:"subject"`
-		Versions []int  `json:"versions"`
-		State    string `json:"state"`
-	}
 	c := &cobra.Command{
 		Use: "delete SUBJECT", Short: "Delete a subject, or one of its versions", Args: cobra.ExactArgs(1),
 		Long: `Soft-delete a subject or a version. It no longer counts in compatibility checks, but consumers can still get the schema by
@@ -254,21 +234,12 @@ its ID. After --permanent, records that were written with it can no longer be de
 references cannot be deleted.`,
 		Example: `  streambus schema delete orders-value --version latest
   streambus schema delete test-value --permanent --yes`,
-		RunE: r.withRegistry(func(ctx context.Context, c *cobra.Command, registry *admin.Registry, args []string) (err error) {
-			deleted, which := row{Subject: args[0], State: "soft-deleted"}, "all versions"
-			if version != 0 {
-				which = "version " + version.String()
-			}
-			if permanent {
-				if err := r.confirm(c, "delete %s of %s permanently", which, args[0]); err != nil {
-					return err
-				}
-				deleted.State = "deleted"
-			}
-			if deleted.Versions, err = registry.Delete(ctx, args[0], int(version), permanent); err != nil {
-				return err
-			}
-			return printRows(c, r.format, []row{deleted})
+		RunE: r.withRegistry(func(ctx context.Context, c *cobra.Command, registry *admin.Registry, args []string) error {
+			r.yes = r.yes || !permanent // a soft deletion loses nothing
+			return r.carryOut(ctx, c, nil, change.DeleteSchema{Subject: args[0], Version: int(version), Permanent: permanent,
+				Delete: registry.Delete, List: func(ctx context.Context, subject string, deleted bool) ([]admin.SchemaVersion, error) {
+					return registry.Versions(ctx, []string{subject}, deleted, false)
+				}})
 		}),
 	}
 	c.Flags().Var(&version, "version", "delete only this version")

@@ -7,11 +7,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/wire/schema"
 )
@@ -36,32 +36,18 @@ func (f *schemaFile) flags(c *cobra.Command) {
 // read returns the schema in a file, with its references resolved to version numbers.
 func (f *schemaFile) read(ctx context.Context, c *cobra.Command, registry *admin.Registry,
 	subject, path string) (v admin.SchemaVersion, err error) {
-	v.Subject = subject
+	v.Subject = strings.TrimSpace(subject)
 	if v.Schema, err = readSchema(c, path); err != nil {
 		return v, err
 	}
 	if v.Type, err = f.format(path, v.Schema); err != nil {
 		return v, err
 	}
-	for _, item := range f.references {
-		name, target, _ := strings.Cut(item, "=")
-		version := versionFlag(admin.LatestVersion)
-		if i := strings.LastIndexByte(target, '@'); i >= 0 && version.Set(target[i+1:]) == nil {
-			target = target[:i]
-		}
-		if name == "" || target == "" {
-			return v, fmt.Errorf("%w: --reference %s: must be NAME=SUBJECT or NAME=SUBJECT@VERSION", errUsage, item)
-		}
-		v.References = append(v.References, admin.SchemaReference{Name: name, Subject: target, Version: int(version)})
-	}
-	imports, _ := schema.Imports(v.Type, v.Schema) // the registry judges the text
-	for _, name := range imports {
-		if !slices.ContainsFunc(v.References, func(r admin.SchemaReference) bool { return r.Name == name }) {
-			v.References = append(v.References, admin.SchemaReference{Name: name, Subject: name, Version: admin.LatestVersion})
-		}
+	if v.References, err = change.References(v.Type, v.Schema, f.references); err != nil {
+		return v, err
 	}
 	for i, r := range v.References {
-		target, err := registry.Version(ctx, r.Qualified(subject), r.Version)
+		target, err := registry.Version(ctx, r.Qualified(v.Subject), r.Version)
 		if err != nil {
 			return v, fmt.Errorf("reference %s: %w; register it first, or use --reference %[1]s=SUBJECT", r.Name, err)
 		}

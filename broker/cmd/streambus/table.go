@@ -23,8 +23,9 @@ type column struct {
 // renderRows returns a slice of structs as a table for a terminal of the given width. No cell is empty or holds a control
 // character. A width of 0 is a pipe, which gets all columns; each cell but the last is then one word, so that a group
 // named "a b" does not shift the columns for awk.
-func renderRows[T any](rows []T, width int) string {
-	kind := reflect.TypeFor[T]()
+func renderRows(slice any, width int) string {
+	rows := reflect.ValueOf(slice)
+	kind := rows.Type().Elem()
 	all := make([]column, kind.NumField())
 	for i := range all {
 		name, _, _ := strings.Cut(kind.Field(i).Tag.Get("json"), ",")
@@ -36,15 +37,15 @@ func renderRows[T any](rows []T, width int) string {
 		} else if i == len(all)-1 {
 			quote = quotePhrase
 		}
-		for _, row := range rows {
-			c.add(reflect.ValueOf(row).Field(i), quote, width > 0)
+		for _, row := range rows.Seq2() {
+			c.add(row.Field(i), quote, width > 0)
 		}
 		all[i] = c
 	}
 	if width == 0 || fitsIn(all, width) {
 		return tableOf(all).Render(width)
 	}
-	if len(rows) == 0 {
+	if rows.Len() == 0 {
 		return columns.Lines(tableOf(all).Render(0), width)
 	}
 	return renderNarrow(all, width)

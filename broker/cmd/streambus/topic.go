@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/change"
 )
 
 func topicCommand() *cobra.Command {
@@ -59,20 +56,13 @@ func topicCreate(r *remote) *cobra.Command {
 		Example: `  streambus topic create orders --partitions 6
   streambus topic create latest --config cleanup.policy=compact --if-not-exists`,
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Topic, error) {
-		var err error
-		if n.Settings, err = parsePairs("config", settings); err != nil {
-			return nil, err
-		}
-		created, err := a.CreateTopics(ctx, n, args...)
-		if err == nil && !n.DryRun {
-			warnNoEffect(ctx, c, a, admin.Resource{Topic: args[0]}, n.Settings)
-		}
-		return created, err
+	c.RunE = reporting(r, func(ctx context.Context, a *admin.Client, args []string) (change.Report, error) {
+		return change.CreateTopics(ctx, a, n, settings, args...)
 	})
 	c.Flags().Int32VarP(&n.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the cluster's default")
 	c.Flags().Int16Var(&n.Replication, "replication-factor", -1, "number of replicas; -1 uses the cluster's default")
-	c.Flags().StringArrayVar(&settings, "config", nil, "topic setting `KEY=VALUE`; repeatable")
+	tidyNumbers(c, "partitions", "replication-factor")
+	c.Flags().StringArrayVar(&settings, "config", nil, "topic setting `KEY=VALUE`, as in retention.ms=7d; repeatable")
 	c.Flags().BoolVar(&n.IfNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	c.Flags().BoolVar(&n.DryRun, "dry-run", false, "validate the request without applying it")
 	return c
@@ -100,8 +90,8 @@ where possible. Clients keep working, and the command waits until the new replic
 	throttle := reassignFlags(c, &how)
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		if factor == 0 && !all {
-			done, err := alterSettings(ctx, c, a, admin.Resource{Topic: args[0]}, set, unset, how.DryRun)
-			return printResult(c, r, done, err)
+			done, err := alterSettings(ctx, a, admin.Resource{Topic: strings.TrimSpace(args[0])}, set, unset, how.DryRun)
+			return r.printReport(c, done, err)
 		}
 		switch err := throttle(); {
 		case err != nil:
@@ -129,36 +119,11 @@ func printResult[T any](c *cobra.Command, r *remote, all []T, err error) error {
 	return errors.Join(printRows(c, r.format, all), err)
 }
 
-func alterSettings(ctx context.Context, c *cobra.Command, a *admin.Client, of admin.Resource, set, unset []string,
-	dry bool) ([]admin.Result, error) {
-	values, err := parsePairs("set", set)
-	if err != nil {
-		return nil, err
-	}
+func alterSettings(ctx context.Context, a *admin.Client, of admin.Resource, set, unset []string, dry bool) (change.Report, error) {
 	if len(set)+len(unset) == 0 {
-		return nil, fmt.Errorf("%w: specify a change with --set KEY=VALUE or --unset KEY", errUsage)
+		return change.Report{}, fmt.Errorf("%w: specify a change with --set KEY=VALUE or --unset KEY", errUsage)
 	}
-	done, err := a.AlterSettings(ctx, of, values, unset, dry)
-	if err == nil {
-		warnNoEffect(ctx, c, a, of, values)
-		warnCompactedDeadLetters(ctx, c, a, values["errors.deadletterqueue.topic.name"])
-	}
-	return done, err
-}
-
-// warnNoEffect prints a warning for each of the settings that the cluster stores but does not use.
-func warnNoEffect(ctx context.Context, c *cobra.Command, a *admin.Client, of admin.Resource, set map[string]string) {
-	// Only keys that this release knows as unused are worth a request. The change has succeeded, so an error here, such
-	// as a missing permission to describe settings, is not the command's.
-	var keys []string
-	for _, d := range slices.Concat(config.WithoutEffect(config.TopicDefs, set, false), config.WithoutEffect(config.Defs, set, false),
-		config.WithoutEffect(config.GroupDefs, set, false)) {
-		keys = append(keys, d.Name)
-	}
-	reasons, _ := a.WithoutEffect(ctx, of, keys)
-	for _, key := range slices.Sorted(maps.Keys(reasons)) {
-		fmt.Fprintf(messages(c), "warning: %s is stored but has no effect: %s\n", key, reasons[key])
-	}
+	return change.AlterSettings(ctx, a, of, set, unset, dry)
 }
 
 func topicDelete(r *remote) *cobra.Command {
@@ -167,11 +132,8 @@ func topicDelete(r *remote) *cobra.Command {
 		Use: "delete TOPIC...", Short: "Delete topics and all their records", Args: cobra.MinimumNArgs(1),
 		Example: "  streambus topic delete orders --yes",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
-		if err := r.confirm(c, "delete the topics %s and all their records", strings.Join(args, ", ")); err != nil {
-			return nil, err
-		}
-		return a.DeleteTopics(ctx, ifExists, args...)
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+		return r.carryOut(ctx, c, a, change.DeleteTopics{Names: args, IfExists: ifExists})
 	})
 	c.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if the topic does not exist")
 	r.yesFlag(c)
@@ -186,14 +148,15 @@ func topicAddPartitions(r *remote) *cobra.Command {
 		Long: `Increase the partition count of topics. Partitions cannot be removed. Keys map to different partitions afterwards, so
 per-key ordering does not hold across the change.`,
 		Example: "  streambus topic add-partitions orders --total 12",
-		RunE: listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
+		RunE: reporting(r, func(ctx context.Context, a *admin.Client, args []string) (change.Report, error) {
 			if total < 1 {
-				return nil, fmt.Errorf("%w: specify the new partition count with --total N", errUsage)
+				return change.Report{}, fmt.Errorf("%w: specify the new partition count with --total N", errUsage)
 			}
-			return a.AddPartitions(ctx, total, dry, args...)
+			return change.AddPartitions(ctx, a, total, dry, args...)
 		}),
 	}
 	c.Flags().IntVar(&total, "total", 0, "new total number of partitions")
+	tidyNumbers(c, "total")
 	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }
@@ -216,25 +179,16 @@ func topicTrim(r *remote) *cobra.Command {
 		Use: "trim TOPIC[:PARTITION,...] --before POSITION", Short: "Delete the records before an offset or a time",
 		Args: cobra.ExactArgs(1),
 		Long: `Delete the records before an offset or a time. They become unreadable immediately, and their disk space is freed soon after.
+The command first checks every partition, and deletes nothing if one is unavailable or ends before the offset. Its counts
+include transaction markers and compacted records.
 ` + positionsHelp,
 		Example: "  streambus topic trim orders --before @-24h --yes\n  streambus topic trim orders:0 --before 4711",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Trimmed, error) {
-		topic, partitions, err := admin.ParseTopicPartitions(args[0])
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errUsage, err)
-		}
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		if before == "" {
-			return nil, fmt.Errorf("%w: specify a position, as in --before 4711 or --before @-24h", errUsage)
+			return fmt.Errorf("%w: specify a position, as in --before 4711 or --before @-24h", errUsage)
 		}
-		to, err := admin.ParsePosition(before, time.Now())
-		if err != nil {
-			return nil, fmt.Errorf("%w: --before: %w", errUsage, err)
-		}
-		if err := r.confirm(c, "delete the records of %s before %s", args[0], before); err != nil {
-			return nil, err
-		}
-		return a.Trim(ctx, topic, partitions, to)
+		return r.carryOut(ctx, c, a, change.Trim{Target: args[0], Before: before})
 	})
 	c.Flags().StringVar(&before, "before", "", "first `POSITION` to keep")
 	r.yesFlag(c)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/internal/textfile"
 )
 
@@ -81,13 +82,11 @@ func (p *passwordFlags) set(r *remote, isNew bool) func(*cobra.Command, []string
 		if err != nil {
 			return err
 		}
-		user, err := a.SetPassword(ctx, args[0], password, isNew)
-		if err != nil {
-			return err
+		report, err := change.SetPassword(ctx, a, args[0], password, isNew)
+		if err != nil || !generated {
+			return r.printReport(c, report, err)
 		}
-		if !generated {
-			return printRows(c, r.format, []admin.User{user})
-		}
+		user := report.Rows.([]admin.User)[0]
 		return printRows(c, r.format, []userWithPassword{{user.User, user.Mechanisms, password}})
 	})
 }
@@ -130,21 +129,7 @@ func userDelete(r *remote) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a user, and close the user's connections", Args: cobra.ExactArgs(1),
 		Example: "  streambus user delete alice --yes",
 		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
-			if _, err := a.Users(ctx, args[0]); err != nil {
-				return err
-			}
-			if err := r.confirm(c, "delete the user %s and close that user's connections", args[0]); err != nil {
-				return err
-			}
-			if err := a.DeleteUser(ctx, args[0]); err != nil {
-				return err
-			}
-			if rules, err := a.ACLs(ctx, admin.ACL{Principal: "User:" + args[0]}); err == nil && len(rules) > 0 {
-				fmt.Fprintf(messages(c),
-					"%d ACLs still name this user and would apply to a new user of that name; to delete them: `streambus acl delete --allow User:%[2]s --deny User:%[2]s`\n",
-					len(rules), args[0])
-			}
-			return printRows(c, r.format, []admin.Result{{Kind: "user", Name: args[0], Done: "deleted"}})
+			return r.carryOut(ctx, c, a, change.DeleteUser(args[0]))
 		}),
 	}
 	r.yesFlag(c)

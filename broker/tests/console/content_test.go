@@ -99,7 +99,7 @@ func TestConsolePositions(t *testing.T) {
 		v.Post(harness.FormURL("reset-offsets", "group", "g"), "to", start, "topics", "t").Want(200, "t 0 – 1 2")
 	}
 	wantFound(v, "/console/topics/t?order=oldest&start=-2d", "0/2")
-	v.Post(harness.FormURL("trim-topic", "topic", "t", "id", id), "before", fmt.Sprint(day.UnixMilli()), "confirm",
+	v.Submit(harness.FormURL("trim-topic", "topic", "t", "id", id), "before", fmt.Sprint(day.UnixMilli()), "confirm",
 		"t").Want(http.StatusSeeOther)
 	wantFound(v, "/console/topics/t", "0/2", "0/1")
 }

@@ -2,7 +2,6 @@ package console
 
 import (
 	"fmt"
-	"html"
 	"net"
 	"net/http"
 	"net/url"
@@ -101,8 +100,8 @@ func TestConsoleForms(t *testing.T) {
 	const maxInt64 = "9223372036854775807"
 
 	t.Run("64-bit integers", func(t *testing.T) {
-		v.Post(harness.FormURL("topic-setting", "topic", "orders", "id", id, "key", "retention.bytes"), "value", maxInt64).Want(303)
-		v.Get("/console/topics/orders/settings?done=topic-setting").Want(200, "The setting was changed.", maxInt64)
+		v.Post(harness.FormURL("topic-setting", "topic", "orders", "id", id, "key", "retention.bytes"), "value", maxInt64).
+			Follow(v).Want(200, "Changed topic orders", maxInt64)
 		b.SeedGroup("far", "orders", 1<<63-1)
 		v.Post(harness.FormURL("reset-offsets", "group", "far"), "to", "start").Want(200, "9,223,372,036,854,775,807")
 	})
@@ -110,8 +109,8 @@ func TestConsoleForms(t *testing.T) {
 	t.Run("reset commits what the preview showed", func(t *testing.T) {
 		b.SeedGroup("billing", "orders", 1)
 		reset := harness.FormURL("reset-offsets", "group", "billing")
-		p := v.Post(reset, "to", "end").Want(200, "Lag after orders 0 1 3 0", "streambus group reset-offsets billing --to end --execute")
-		plan := html.UnescapeString(regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(p.HTML)[1])
+		p := v.Post(reset, "to", "end").Want(200, "Lag billing orders 0 1 3 0", "streambus group reset-offsets billing --to end --execute")
+		plan := p.Field("plan")
 		v.Post(harness.FormURL("produce", "topic", "orders"), "value", "d").Want(303)
 		v.Post(reset, "to", "end", "plan", plan).Want(303)
 		if lags, err := b.Root.Lags(t.Context(), "billing"); err != nil || lags[0].Committed != 3 || lags[0].Lag != 1 {
@@ -124,15 +123,17 @@ func TestConsoleForms(t *testing.T) {
 	t.Run("a stale page cannot change a re-created topic", func(t *testing.T) {
 		old := b.SeedTopic("again")
 		remove := harness.FormURL("delete-topic", "topic", "again", "id", old)
-		v.Post(remove).Want(400, "Type the topic's name")
-		v.Post(remove, "confirm", "agai").Want(400)
+		reset := harness.FormURL("reset-offsets", "group", "billing")
+		plan := v.Post(reset, "to", "end", "topics", "again").Field("plan")
+		v.Submit(remove).Want(400, "Type the topic's name")
+		v.Submit(remove, "confirm", "agai").Want(400)
 		v.Post(harness.FormURL("delete-topic", "topic", "again", "id", id), "confirm", "again").Want(409)
-		v.Post(remove, "confirm", "again").Want(303)
+		v.Submit(remove, "confirm", "again").Want(303)
 		b.SeedTopic("again", "kept")
 		v.Post(remove, "confirm", "again").Want(409, "created again")
 		v.Post(harness.FormURL("trim-topic", "topic", "again", "id", old), "confirm", "again", "before", "end").Want(409)
 		v.Post(harness.FormURL("topic-setting", "topic", "again", "id", old, "key", "retention.ms"), "value", "1").Want(409)
-		v.Post(harness.FormURL("reset-offsets", "group", "billing"), "to", "end", "plan", "again "+old+" 0 0").Want(409)
+		v.Post(reset, "to", "end", "plan", plan).Want(409)
 		v.Get("/console/topics/again/partitions").Want(200, "Records 1 ")
 	})
 
@@ -184,17 +185,17 @@ func TestConsoleForms(t *testing.T) {
 		if _, err := b.Root.CreateACLs(t.Context(), []admin.ACL{stored}); err != nil {
 			t.Fatal(err)
 		}
-		v.Post(harness.FormURL("delete-acl", "principal", stored.Principal, "permission", "allow", "operation", "read", "resource", "topic",
+		v.Submit(harness.FormURL("delete-acl", "principal", stored.Principal, "permission", "allow", "operation", "read", "resource", "topic",
 			"name", "orders", "pattern", "literal", "host", "*"))
 		if acls, err := b.Root.ACLs(t.Context(), stored); err != nil || len(acls) > 0 {
 			t.Errorf("%v, %v", acls, err)
 		}
 	})
 
-	t.Run("deleting an ACL deletes only one", func(t *testing.T) {
+	t.Run("a filter that matches several ACLs shows them first", func(t *testing.T) {
 		b.Login("reader", "allow read topic orders", "allow write topic orders")
 		v.Post(harness.FormURL("delete-acl", "principal", "User:reader", "permission", "allow", "operation", "any", "resource", "topic",
-			"name", "orders", "pattern", "literal", "host", "*")).Want(400)
+			"name", "orders", "pattern", "literal", "host", "*")).Want(200, "This will delete 2 ACLs")
 		if acls, err := b.Root.ACLs(t.Context(), admin.ACL{Principal: "User:reader"}); len(acls) != 2 {
 			t.Errorf("%v, %v", acls, err)
 		}

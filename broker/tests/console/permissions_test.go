@@ -95,13 +95,13 @@ func TestConsolePermissions(t *testing.T) {
 		form("create-topic", "", "name|fresh", "topic created", "create topic fresh"),
 		form("topic-setting", orders+" key retention.ms", "value|123456789", "settings altered", describeTopic, "alter-configs topic orders"),
 		form("produce", "topic orders", "value|third-record|encoding|text", "", "write topic orders"),
-		form("reset-offsets", "group billing", "to|end|plan|orders "+id+" 0 2", "offsets", "read group billing", "read topic orders"),
+		form("reset-offsets", "group billing", "to|end", "offsets", "read group billing", "read topic orders"),
 		form("trim-topic", orders, "before|1|confirm|orders", "records deleted", "delete topic orders"),
 		form("add-partitions", orders, "total|2", "partitions created", "alter topic orders"),
 		form("delete-topic", "topic doomed id "+doomed, "confirm|doomed", "topic deleted", "delete topic doomed"),
 		form("delete-offsets", "group moved", "topics|orders|confirm|moved", "offsets deleted", "delete group moved", "read topic orders"),
 		form("delete-group", "group retired", "confirm|retired", "group deleted", "delete group retired"),
-		form("redrive", "group jobs", "plan|0:0", "", "describe-configs group jobs", "describe group jobs", "read topic dlq.jobs",
+		form("redrive", "group jobs", "", "", "describe-configs group jobs", "describe group jobs", "read topic dlq.jobs",
 			"create topic dlq.jobs.redriven", "write topic dlq.jobs.redriven", "write topic jobs", "read topic dlq.jobs.redriven"),
 		form("register-schema", "", `subject|orders-key|schema|"int"`, "schema registered", "write topic orders"),
 		form("delete-schema", "subject orders-key", "permanent|on|confirm|orders-key", "deleted", "delete topic orders"),
@@ -141,7 +141,7 @@ func TestConsolePermissions(t *testing.T) {
 				}
 			}
 			if c.shows == "" {
-				lacking[need].Post(c.url, c.fields...).Want(http.StatusForbidden, "The ACLs do not allow this")
+				lacking[need].Submit(c.url, c.fields...).Want(http.StatusForbidden, "The ACLs do not allow this")
 			} else if p := c.open(lacking[need]); strings.Contains(p.Text(), c.shows) {
 				t.Errorf("without %s, %s shows %q: %s", need, c.url, c.shows, p.Text())
 			}
@@ -156,7 +156,7 @@ func TestConsolePermissions(t *testing.T) {
 		}
 		user := b.Login(fmt.Sprint("exact", i), exact...)
 		before = stateOf(b)
-		user.Post(c.url, c.fields...).Want(http.StatusSeeOther)
+		user.Submit(c.url, c.fields...).Want(http.StatusSeeOther)
 		if stateOf(b) == before && c.pattern != "POST /forms/password" {
 			t.Errorf("%s changed nothing", c.url)
 		}

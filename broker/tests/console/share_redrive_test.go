@@ -203,7 +203,7 @@ func TestShareRedriveConcurrently(t *testing.T) {
 		t.Errorf("the warnings are %q", warnings)
 	}
 
-	t.Log("a redrive that times out behind another says so, as the console's does after 20 s")
+	t.Log("a redrive that times out behind another says so")
 	q.must(b.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.jobs.redriven", Value: []byte(`{"claim": "held", "seconds": 60}`)}).FirstErr())
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -239,7 +239,7 @@ func TestConsoleQueue(t *testing.T) {
 	q := newFailedQueue(t, b.Endpoint, "jobs", true, &kgo.Record{Key: []byte("<b>"), Value: []byte("a")}, &kgo.Record{Value: []byte("b")})
 	v, form := b.Visitor(), harness.FormURL("redrive", "group", "jobs")
 	v.Shows("/console/group?name=jobs", "Redrive dead letters")
-	page := v.Post(form, "letters", "0:0").Want(http.StatusOK, `jobs-0, offset 0, key "<b>"`, "group redrive jobs --letters 0:0")
+	page := v.Post(form, "letters", "0:0").Want(http.StatusOK, "jobs 0 0 1 rejected <b> pending", "group redrive jobs --letters 0:0")
 	plan := regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(page.HTML)
 	v.Post(form, "plan", html.UnescapeString(plan[1])).Want(http.StatusSeeOther)
 	q.redrive(admin.RedriveOptions{DryRun: true}, "0:1 pending")

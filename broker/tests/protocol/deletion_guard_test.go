@@ -78,7 +78,7 @@ func TestDeletionGuard(t *testing.T) {
 	if err := b.Root.DeleteTopicByID(t.Context(), id); !errors.Is(err, kerr.TopicDeletionDisabled) {
 		t.Errorf("by ID: %v", err)
 	}
-	b.Visitor().Post(harness.FormURL("delete-topic", "topic", "orders", "id", id), "confirm", "orders").
+	b.Visitor().Submit(harness.FormURL("delete-topic", "topic", "orders", "id", id), "confirm", "orders").
 		Want(http.StatusBadRequest, "delete.topic.enable=true")
 	b.Visitor().Get("/console/topics/orders").Want(http.StatusOK, "kept")
 

@@ -4,6 +4,7 @@ package aclclient
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,18 +19,17 @@ var (
 	Consume = map[string][]string{"TOPIC": {"READ", "DESCRIBE"}, "GROUP": {"READ"}}
 )
 
-// Principal adds the prefix "User:" to a bare name. A name with a colon has a type already, unless it is a subject, a
-// URI such as a SPIFFE ID, or a Kubernetes service account.
+// Principal adds the prefix "User:" to a bare name. A name has a type already if it starts with user: or group: in any
+// case, or with a capitalized word and a colon, as the principals of other clusters do. Any other colon is part of the
+// name, as in svc:billing, a certificate's subject or a SPIFFE ID.
 func Principal(name string) string {
-	kind, rest, typed := strings.Cut(name, ":")
-	if strings.Contains(kind, "=") || strings.HasPrefix(rest, "//") && kind != "User" && kind != "Group" || kind == "system" {
-		typed = false
-	}
-	if name == "" || typed {
+	if name == "" || typedPrincipal.MatchString(name) {
 		return name
 	}
 	return "User:" + name
 }
+
+var typedPrincipal = regexp.MustCompile(`^\s*((?i:user|group)\s*:|[A-Z][A-Za-z]*:([^/]|$))`)
 
 // Groups returns the names of groups that a person has entered, with or without the prefix "Group:".
 func Groups(entered []string) (names []string) {

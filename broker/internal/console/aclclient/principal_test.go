@@ -3,7 +3,7 @@ package aclclient
 import "testing"
 
 func TestPrincipalOfEnteredName(t *testing.T) {
-	for _, bare := range []string{"alice", "*", "CN=kafka:1,O=Example", "spiffe://example.org/ns/shop/sa/cart",
+	for _, bare := range []string{"alice", "*", "svc:billing", "CN=kafka:1,O=Example", "spiffe://example.org/ns/shop/sa/cart",
 		"system:serviceaccount:shop:cart"} {
 		if got := Principal(bare); got != "User:"+bare || Principal(got) != got {
 			t.Errorf("%s becomes %s, and then %s", bare, got, Principal(got))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/base/httpd"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/console/observe"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -32,9 +33,7 @@ func isAny(err error, targets ...error) bool {
 }
 
 // denied reports whether the ACLs refused a call.
-func denied(err error) bool {
-	return isAny(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed)
-}
+func denied(err error) bool { return admin.IsDenied(err) }
 
 // statusOf returns the HTTP status for a handler's error.
 func statusOf(err error) int {
@@ -44,8 +43,11 @@ func statusOf(err error) int {
 		return own.status
 	case denied(err) || errors.Is(err, observe.ErrDenied):
 		return http.StatusForbidden
-	case isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, admin.ErrNoUser, observe.ErrNoTopic):
+	case isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, admin.ErrNoUser, observe.ErrNoTopic,
+		change.ErrNoSchema):
 		return http.StatusNotFound
+	case errors.Is(err, change.ErrStale):
+		return http.StatusConflict
 	case isAny(err, admin.ErrUnreachable, context.DeadlineExceeded) || kerr.IsRetriable(err):
 		return http.StatusServiceUnavailable
 	}

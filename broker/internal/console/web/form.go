@@ -2,11 +2,14 @@ package web
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 
@@ -24,7 +27,6 @@ type form struct {
 	title   string // of the page and its submit button
 	label   string // of the buttons that open it; default: title
 	about   string
-	done    string   // the message after success
 	subject []string // query parameters that it applies to; they cannot be edited
 	fields  []field
 	confirm string // a subject that the user must type, because the change cannot be undone (W11)
@@ -36,9 +38,13 @@ type form struct {
 	prefill func(*request, values)  // optional; supplies first values that are too large for a URL
 	// describe, if set, replaces command where that depends on the cluster. The note says what the form will do.
 	describe func(*request, values) (command, note string)
-	// preview, if set, comes before apply, which then gets the preview's Token as the value "plan"
-	preview func(*request, values) (*preview, error)
-	apply   func(*request, values) (next string, err error) // returns the URL to show next
+	next     func(*request, values) string // the URL to show after a success; default: back
+
+	// A form has either plan, for a change with a preview, or apply.
+	plan  func(*request, values) change.Planned
+	apply func(*request, values) (change.Report, error)
+	// caution, if set, comes before apply. If it returns a token, the user must confirm that preview.
+	caution func(*request, values) (change.Plan, error)
 }
 
 // A field is one input of a form.
@@ -48,15 +54,7 @@ type field struct {
 	Options           []string // makes it a choice; the first is the default
 	Example           string
 	Required          bool
-}
-
-// A preview is the table of what a form would change.
-type preview struct {
-	Columns  []string
-	Rows     [][]string // the first cell is text, the others are numbers
-	Omitted  int        // further rows
-	Warnings []string
-	Token    string // describes the change completely
+	Exact             bool // spaces around the value count
 }
 
 // values are a form's subjects and fields.
@@ -97,6 +95,10 @@ func onCluster(op acl.Op) func(values) permission {
 
 func always(path string) func(values) string { return func(values) string { return path } }
 
+func goTo(path string) func(*request, values) string {
+	return func(*request, values) string { return pathTo(path) }
+}
+
 // may reports whether the user has a permission. Without a name, any resource of the type will do.
 func (r *request) may(p permission) bool {
 	if p.on == acl.Topic && (p.op == acl.Create || p.op == acl.Delete) && r.permissions.Allows(p.op, acl.Cluster, acl.ClusterName) {
@@ -112,7 +114,8 @@ type action struct {
 	Danger     bool
 }
 
-// Action returns the button of a form, given pairs of parameters and values. It is nil on a read-only console.
+// Action returns the button of a form, given pairs of parameters and values. It is nil on a read-only console,
+// and for a topic that only the schema registry may change.
 func (r *request) Action(name string, pairs ...any) *action {
 	if r.ReadOnly() {
 		return nil
@@ -120,6 +123,9 @@ func (r *request) Action(name string, pairs ...any) *action {
 	f, v := formNamed(name), values{}
 	for i := 0; i+1 < len(pairs); i += 2 {
 		v[fmt.Sprint(pairs[i])] = fmt.Sprint(pairs[i+1])
+	}
+	if _, changesTopic := v["topic"]; changesTopic && f != topicSettingForm && r.managed {
+		return nil
 	}
 	a := &action{Label: cmp.Or(f.label, f.title), URL: pathTo("/forms/"+name, pairs...), Danger: f.danger || f.confirm != ""}
 	if p := f.needs(v); !r.may(p) {
@@ -135,27 +141,18 @@ func formNamed(name string) *form {
 	return nil
 }
 
-// doneParam names the form that has just succeeded. It selects a fixed message, so a link cannot put text on a page.
-const doneParam = "done"
-
-// Done returns the message of the form that led to this page, if any.
-func (r *request) Done() string {
-	if f := formNamed(r.Param(doneParam)); f != nil {
-		return f.done
-	}
-	return ""
-}
-
 // formPage is the data of templates/form.html.
 type formPage struct {
-	Title, About, Target, Back             string
-	Subjects                               [][2]string
-	Fields                                 []field
-	Values                                 values
-	Confirm                                string // the text to type
-	Danger, NeedsPreview                   bool
-	Preview                                *preview
-	Command, Note, Error, Success, Missing string
+	Title, About, Target, Back    string
+	Subjects                      [][2]string
+	Fields                        []field
+	Values                        values
+	Confirm                       string // the text to type
+	Danger, NeedsPreview          bool
+	Preview, Result               *result
+	Plan                          string // the token of the preview; empty if there is nothing to apply
+	Once                          string // tells a repeated request from a new submission
+	Command, Note, Error, Missing string
 }
 
 // read collects the values of a request. Subjects come only from the URL, which preserves all their bytes.
@@ -167,6 +164,11 @@ func (f *form) read(r *request) (values, error) {
 			from = r.query
 		}
 		value := strings.ReplaceAll(from.Get(x.Name), "\r\n", "\n") // as browsers send line breaks
+		if x.Kind == "number" {
+			value = change.Digits(value)
+		} else if !x.Exact {
+			value = strings.TrimSpace(value)
+		}
 		switch {
 		case x.Kind == "password" && r.Method != http.MethodPost:
 			value = ""
@@ -190,7 +192,7 @@ func (f *form) read(r *request) (values, error) {
 
 func (f *form) page(r *request, v values) *formPage {
 	p := &formPage{Title: f.title, About: f.about, Back: pathTo(f.back(v)), Fields: f.fields, Values: v, Confirm: v[f.confirm],
-		Danger: f.danger || f.confirm != "", NeedsPreview: f.preview != nil, Command: f.command(v)}
+		Danger: f.danger || f.confirm != "", NeedsPreview: f.plan != nil, Command: f.command(v), Once: rand.Text()}
 	if f.describe != nil {
 		p.Command, p.Note = f.describe(r, v)
 	}
@@ -211,7 +213,13 @@ func (f *form) show(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.page(r, v), nil
+	p := f.page(r, v)
+	if f.plan != nil && len(f.fields) == 0 { // there is nothing to ask first
+		if err := f.preview(r, v, p); err != nil {
+			p.Error = r.explain(err)
+		}
+	}
+	return p, nil
 }
 
 // submit applies the form, or shows it again with its preview or an error. The field "do" can ask for less: only the
@@ -230,21 +238,71 @@ func (f *form) submit(r *request) (any, error) {
 	switch {
 	case missing >= 0:
 		err = invalid("%s is required.", f.fields[missing].Label)
-	case f.preview != nil && (do == "preview" || v["plan"] == ""):
-		p.Preview, err = f.preview(r, v)
-	case f.confirm != "" && r.PostForm.Get("confirm") != string(escapeInvisible([]byte(p.Confirm))):
-		err = invalid("Nothing was changed. Type the %s's name exactly to confirm.", f.confirm)
-	default:
-		var next string
-		if next, err = f.apply(r, v); err == nil {
-			if strings.Contains(next, "?") {
-				return redirect(next + "&" + doneParam + "=" + f.name), nil
-			}
-			return redirect(next + "?" + doneParam + "=" + f.name), nil
+	case f.plan != nil && (do == "preview" || v["plan"] == ""), f.caution != nil:
+		err = f.preview(r, v, p)
+	}
+	if err == nil && p.Preview == nil && f.confirm != "" &&
+		strings.TrimSpace(r.PostForm.Get("confirm")) != strings.TrimSpace(string(escapeInvisible([]byte(p.Confirm)))) {
+		err = cmp.Or(f.preview(r, v, p), invalid("Nothing was changed. Type the %s's name exactly to confirm.", f.confirm))
+	}
+
+	var s *submission
+	if err == nil && p.Preview == nil {
+		s, err = f.start(r, v)
+	}
+	if s != nil {
+		select {
+		case <-s.finished:
+		case <-s.long:
+		case <-time.After(callTimeout):
 		}
+		switch {
+		case !closed(s.finished):
+			return withDone(p.Back, s), nil
+		case s.err == nil:
+			return withDone(s.next, s), nil
+		}
+		p.Result, err = s.result, s.err
 	}
 	if err != nil {
 		r.status, p.Error = statusOf(err), r.explain(err)
 	}
 	return p, nil
+}
+
+func withDone(url string, s *submission) redirect {
+	if strings.Contains(url, "?") {
+		return redirect(url + "&" + doneParam + "=" + s.id)
+	}
+	return redirect(url + "?" + doneParam + "=" + s.id)
+}
+
+// preview puts the form's plan on its page. A caution that is empty or confirmed puts none.
+func (f *form) preview(r *request, v values, p *formPage) error {
+	var plan change.Plan
+	err := r.checkTopicID(v)
+	if err == nil && f.caution != nil {
+		plan, err = f.caution(r, v)
+	} else if err == nil {
+		plan, err = f.plan(r, v).Plan(r.ctx, r.admin)
+	}
+	if err != nil || (f.caution != nil && (plan.Token == "" || plan.Token == v["plan"])) {
+		return err
+	}
+	p.Preview = resultOf(plan.Report, nil)
+	if !plan.Nothing {
+		p.Plan, p.Preview.Summary, p.Preview.Tone = plan.Token, "This will "+plan.Summary+".", "info"
+	}
+	return nil
+}
+
+// do makes the change.
+func (f *form) do(r *request, v values) (change.Report, error) {
+	if err := r.checkTopicID(v); err != nil {
+		return change.Report{}, err
+	}
+	if f.plan == nil {
+		return f.apply(r, v)
+	}
+	return f.plan(r, v).Apply(r.ctx, r.admin, v["plan"])
 }

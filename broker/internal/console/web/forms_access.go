@@ -2,56 +2,52 @@ package web
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/console/aclclient"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 
-var passwordField = field{Name: "password", Label: "Password", Kind: "password", Required: true,
+var passwordField = field{Name: "password", Label: "Password", Kind: "password", Required: true, Exact: true,
 	Help: "The cluster stores only SCRAM credentials, from which the password cannot be read."}
 
 var createUserForm = &form{
-	name: "create-user", section: "Access", title: "Create user", done: "The user was created. ACLs give it access.",
+	name: "create-user", section: "Access", title: "Create user",
 	fields: []field{{Name: "user", Label: "Name", Required: true, Example: "alice"}, passwordField},
 	needs:  onCluster(acl.Alter), back: always("/access/users"),
 	command: func(v values) string { return streambus("user create", cmp.Or(v["user"], "NAME")).String() },
-	apply: func(r *request, v values) (string, error) {
-		_, err := r.admin.SetPassword(r.ctx, v["user"], v["password"], true)
-		return pathTo("/access/users"), err
+	apply: func(r *request, v values) (change.Report, error) {
+		return change.SetPassword(r.ctx, r.admin, v["user"], v["password"], true)
 	},
 }
 
 var passwordForm = &form{
-	name: "password", section: "Access", title: "Change password", done: "The password was changed.",
+	name: "password", section: "Access", title: "Change password",
 	subject: []string{"user"}, fields: []field{passwordField},
 	needs: onCluster(acl.Alter), back: always("/access/users"),
 	command: func(v values) string { return streambus("user password", v["user"]).String() },
-	apply: func(r *request, v values) (string, error) {
-		_, err := r.admin.SetPassword(r.ctx, v["user"], v["password"], false)
-		return pathTo("/access/users"), err
+	apply: func(r *request, v values) (change.Report, error) {
+		return change.SetPassword(r.ctx, r.admin, v["user"], v["password"], false)
 	},
 }
 
 var deleteUserForm = &form{
-	name: "delete-user", section: "Access", title: "Delete user", label: "Delete", done: "The user was deleted.",
+	name: "delete-user", section: "Access", title: "Delete user", label: "Delete",
 	about:   "Deletes the user's credentials and closes its connections. Its ACLs and quotas remain.",
 	subject: []string{"user"}, confirm: "user",
 	needs: onCluster(acl.Alter), back: always("/access/users"),
 	command: func(v values) string { return streambus("user delete", v["user"]).String() },
-	apply: func(r *request, v values) (string, error) {
-		return pathTo("/access/users"), r.admin.DeleteUser(r.ctx, v["user"])
-	},
+	plan:    func(_ *request, v values) change.Planned { return change.DeleteUser(v["user"]) },
 }
 
 // roles are the choices of operation that stand for several.
 var roles = map[string]map[string][]string{"produce": aclclient.Produce, "consume": aclclient.Consume}
 
 var createACLForm = &form{
-	name: "create-acl", section: "Access", title: "Create ACL", done: "The ACL was created.",
+	name: "create-acl", section: "Access", title: "Create ACL",
 	fields: []field{
 		{Name: "principal", Label: "User", Required: true, Example: "alice", Help: "A user's name, or `*` for all users."},
 		{Name: "permission", Label: "Permission", Options: []string{"allow", "deny"}, Help: "Deny overrides allow."},
@@ -64,42 +60,34 @@ var createACLForm = &form{
 	},
 	needs: onCluster(acl.Alter), back: always("/access"),
 	command: func(v values) string { return aclCommand("acl create", v) },
-	apply: func(r *request, v values) (string, error) {
+	apply: func(r *request, v values) (change.Report, error) {
 		one, ops := aclOf(v), []string{v["operation"]}
 		if role := roles[v["operation"]]; role != nil {
 			if ops = role["TOPIC"]; v["resource"] != "topic" {
-				return "", invalid("`%s` applies to a topic. Choose a single operation for other resources.", v["operation"])
+				return change.Report{}, invalid("`%s` applies to a topic. Choose a single operation for other resources.", v["operation"])
 			}
 		}
 		var all []admin.ACL
 		for _, one.Operation = range ops {
 			all = append(all, one)
 		}
-		_, err := r.admin.CreateACLs(r.ctx, all)
-		return pathTo("/access", "q", one.Principal), err
+		return change.CreateACLs(r.ctx, r.admin, all)
 	},
+	next: func(_ *request, v values) string { return pathTo("/access", "q", aclOf(v).Principal) },
 }
 
 var deleteACLForm = &form{
-	name: "delete-acl", section: "Access", title: "Delete ACL", label: "Delete", done: "The ACL was deleted.", danger: true,
+	name: "delete-acl", section: "Access", title: "Delete ACL", label: "Delete", danger: true,
 	about:   "The change applies at once, also to clients that are connected.",
 	subject: []string{"principal", "permission", "operation", "resource", "name", "pattern", "host"},
 	needs:   onCluster(acl.Alter), back: always("/access"),
 	command: func(v values) string { return aclCommand("acl delete", v) },
-	apply: func(r *request, v values) (string, error) {
+	plan: func(_ *request, v values) change.Planned {
 		a := aclOf(v)
 		if strings.Contains(v["principal"], ":") { // as it is stored, even if its type is a mistake
 			a.Principal = v["principal"]
 		}
-		rule, err := acl.Parse(a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
-		if err = cmp.Or(err, rule.CheckEnums()); err != nil {
-			return "", err // as a filter, "any" would match more than one ACL
-		}
-		deleted, err := r.admin.DeleteACLs(r.ctx, a)
-		if err == nil && len(deleted) == 0 {
-			err = statusError{http.StatusNotFound, "The ACL no longer exists."}
-		}
-		return pathTo("/access"), err
+		return change.DeleteACLs{a}
 	},
 }
 
@@ -132,7 +120,7 @@ func aclCommand(subcommand string, v values) string {
 const defaultEntity = "<default>"
 
 var setQuotaForm = &form{
-	name: "set-quota", section: "Access", title: "Set quota", done: "The quota was set.",
+	name: "set-quota", section: "Access", title: "Set quota",
 	about: "A quota applies on each broker to a user, a client ID, both, or an IP address. `<default>` stands for each one without a quota of its own.",
 	fields: []field{
 		{Name: "user", Label: "User", Example: "alice"},
@@ -145,32 +133,23 @@ var setQuotaForm = &form{
 	command: func(v values) string {
 		return streambus("cluster quotas set", v["key"]+"="+cmp.Or(v["value"], "LIMIT")).entity(entityOf(v)).String()
 	},
-	apply: func(r *request, v values) (string, error) {
-		e := entityOf(v)
-		if len(e) == 0 {
-			return "", invalid("Enter a user, a client ID or an IP address.")
+	apply: func(r *request, v values) (change.Report, error) {
+		if len(entityOf(v)) == 0 {
+			return change.Report{}, invalid("Enter a user, a client ID or an IP address.")
 		}
-		limit, err := admin.ParseQuota(v["key"], v["value"])
-		if err = cmp.Or(admin.CheckQuotaKey(e, v["key"]), err); err == nil {
-			_, err = r.admin.AlterQuotas(r.ctx, e, map[string]float64{v["key"]: limit}, nil, false)
-		}
-		return pathTo("/access/quotas"), err
+		return change.SetQuotas(r.ctx, r.admin, entityOf(v), []string{v["key"] + "=" + v["value"]}, false)
 	},
 }
 
 var removeQuotaForm = &form{
-	name: "remove-quota", section: "Access", title: "Remove quota", label: "Remove", done: "The quota was removed.", danger: true,
+	name: "remove-quota", section: "Access", title: "Remove quota", label: "Remove", danger: true,
 	subject: []string{"entity", "key"},
 	needs:   onCluster(acl.AlterConfigs), back: always("/access/quotas"),
 	command: func(v values) string {
 		return streambus("cluster quotas remove", v["key"]).entity(parseEntity(v["entity"])).String()
 	},
-	apply: func(r *request, v values) (string, error) {
-		done, err := r.admin.AlterQuotas(r.ctx, parseEntity(v["entity"]), nil, []string{v["key"]}, false)
-		if err == nil && done[0].Done != "removed" {
-			err = statusError{http.StatusNotFound, "The quota no longer exists."}
-		}
-		return pathTo("/access/quotas"), err
+	apply: func(r *request, v values) (change.Report, error) {
+		return change.RemoveQuotas(r.ctx, r.admin, parseEntity(v["entity"]), []string{v["key"]}, false)
 	},
 }
 

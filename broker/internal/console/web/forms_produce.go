@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/console/content"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
@@ -22,13 +23,13 @@ const (
 )
 
 var produceForm = &form{
-	name: "produce", section: "Topics", title: "Produce record", label: "Produce", done: "The record was produced.",
+	name: "produce", section: "Topics", title: "Produce record", label: "Produce",
 	subject: []string{"topic"},
 	fields: []field{
-		{Name: "key", Label: "Key", Example: "none"},
+		{Name: "key", Label: "Key", Example: "none", Exact: true},
 		{Name: "key-encoding", Label: "Encoding of the key", Options: []string{automatic, withSchema,
 			string(content.Text), string(content.Hex), string(content.Int32), string(content.Int64), string(content.UUID)}},
-		{Name: "value", Label: "Value", Kind: "text", Example: `{"id": 4711, "status": "PAID"}`},
+		{Name: "value", Label: "Value", Kind: "text", Example: `{"id": 4711, "status": "PAID"}`, Exact: true},
 		{Name: "tombstone", Label: "Send a tombstone (a null value) instead", Kind: "checkbox"},
 		{Name: "encoding", Label: "Encoding of the value", Options: []string{automatic, withSchema, string(content.Text), string(content.Hex)},
 			Help: "Automatic encodes JSON with the schema of `TOPIC-key` or `TOPIC-value` if there is one, and otherwise sends the text."},
@@ -50,7 +51,7 @@ type draftPart struct {
 	null             bool
 	encoding         string
 	subject, message string
-	version          int32
+	version          int
 	named            bool             // the user chose the subject, so it must exist
 	schema           registry.Version // set by resolve, for withSchema
 }
@@ -63,7 +64,7 @@ func draftOf(v values) *draft {
 			subject: v["topic"] + "-value", version: registry.Latest},
 	}
 	if name, message, _ := strings.Cut(strings.TrimSpace(v["schema"]), " "); name != "" {
-		d.value.subject, d.value.version = cutVersion(name)
+		d.value.subject, d.value.version = change.CutVersion(name)
 		d.value.message, d.value.named = strings.TrimSpace(message), true
 	}
 	return d
@@ -80,7 +81,7 @@ func (d *draft) resolve(r *request) error {
 			continue
 		}
 		var err error
-		switch p.schema, err = r.schemas().Version(r.ctx, canonicalSubject(p.subject), p.version, registry.Live); {
+		switch p.schema, err = r.schemas().Version(r.ctx, canonicalSubject(p.subject), int32(p.version), registry.Live); {
 		case isNotFound(err) && p.encoding == automatic && !p.named:
 			p.encoding = string(content.Text)
 		case err != nil:
@@ -156,26 +157,23 @@ func describeProduce(r *request, v values) (command, note string) {
 	return d.command(v), note
 }
 
-func applyProduce(r *request, v values) (string, error) {
+func applyProduce(r *request, v values) (change.Report, error) {
 	d := draftOf(v)
 	partition, err1 := v.integer("partition", 32)
-	headers, err2 := v.pairs("headers")
+	headers, err2 := change.Headers(v.lines("headers"))
 	_, err3 := r.topicNamed(v["topic"]) // producing would create it
 	if err := cmp.Or(err1, err2, err3, d.resolve(r)); err != nil {
-		return "", err
+		return change.Report{}, err
 	}
 	key, err1 := d.key.bytes(r)
 	value, err2 := d.value.bytes(r)
 	if err := cmp.Or(err1, err2); err != nil {
-		return "", err
+		return change.Report{}, err
 	}
-	o := admin.ProduceOptions{Topic: v["topic"], Partition: int32(partition), Layout: `%v\n`,
+	o := admin.ProduceOptions{Topic: v["topic"], Partition: int32(partition), Layout: `%v\n`, HeaderList: headers,
 		Convert: func(record *admin.Record) error { record.Key, record.Value = key, value; return nil }}
-	for _, h := range headers {
-		o.HeaderList = append(o.HeaderList, admin.Header{Key: h[0], Value: []byte(h[1])})
-	}
-	_, err := r.admin.Produce(r.ctx, o, strings.NewReader("\n"))
-	return topicURL(v["topic"]), err
+	rows, err := r.admin.Produce(r.ctx, o, strings.NewReader("\n"))
+	return change.Produced(rows), err
 }
 
 // command returns the command that produces the same record.

@@ -2,11 +2,13 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/registry"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/wire/schema"
@@ -16,30 +18,39 @@ var schemaFields = []field{
 	{Name: "subject", Label: "Subject", Required: true, Example: "orders-value",
 		Help: "Serializers use `TOPIC-value` for a topic's values, and `TOPIC-key` for its keys."},
 	{Name: "type", Label: "Format", Options: []string{string(schema.Avro), string(schema.Protobuf), string(schema.JSON)}},
-	{Name: "schema", Label: "Schema", Kind: "text", Required: true,
+	{Name: "schema", Label: "Schema", Kind: "text", Required: true, Exact: true,
 		Example: `{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}`},
 	{Name: "references", Label: "References", Kind: "text", Example: "common/money.proto=money@1",
 		Help: "One per line, as `NAME=SUBJECT@VERSION`. Without a version, the latest applies."},
 }
 
 var registerSchemaForm = &form{
-	name: "register-schema", section: "Schemas", title: "Register schema", done: "The schema is registered.",
+	name: "register-schema", section: "Schemas", title: "Register schema",
 	about:  "Adds the schema as the subject's next version, unless it violates the subject's compatibility level.",
 	fields: schemaFields, prefill: prefillSchema,
 	needs: func(v values) permission { return permission{acl.Write, acl.Topic, registry.TopicOf(v["subject"])} },
 	back:  always("/schemas"), command: schemaCommand("register"),
-	apply: func(r *request, v values) (string, error) {
+	apply: func(r *request, v values) (change.Report, error) {
 		in, err := schemaOf(v)
 		if err != nil {
-			return "", err
+			return change.Report{}, err
 		}
 		out, err := r.schemas().Register(r.ctx, in)
-		return subjectURL(out.Subject, "version", out.Number), registryError(err)
+		if err != nil {
+			return change.Report{}, registryError(err)
+		}
+		out.Schema = in.Schema
+		return change.Registered(adminVersion(out)), nil
 	},
+	next: func(_ *request, v values) string { return subjectURL(canonicalSubject(v["subject"])) },
+}
+
+func adminVersion(v registry.Version) admin.SchemaVersion {
+	return admin.SchemaVersion{Subject: v.Subject, Version: int(v.Number), ID: int(v.ID), Type: v.Type, Deleted: v.Deleted}
 }
 
 var deleteSchemaForm = &form{
-	name: "delete-schema", section: "Schemas", title: "Delete schema", done: "The schema was deleted.",
+	name: "delete-schema", section: "Schemas", title: "Delete schema",
 	about: "A deleted version no longer counts in compatibility checks, but consumers can still get its schema by ID. " +
 		"A version that another schema references cannot be deleted.",
 	subject: []string{"subject"}, confirm: "subject",
@@ -57,26 +68,46 @@ var deleteSchemaForm = &form{
 		}
 		return c.String()
 	},
-	apply: func(r *request, v values) (string, error) {
-		version, err := v.integer("version", 32)
-		if err != nil {
-			return "", err
+	plan: planSchemaDeletion, next: goTo("/schemas"),
+}
+
+func planSchemaDeletion(r *request, v values) change.Planned {
+	version, versionErr := v.integer("version", 32)
+	if version == 0 { // which would mean all
+		versionErr = invalid("Versions start at 1. Leave the field empty to delete all.")
+	}
+	d := change.DeleteSchema{Subject: canonicalSubject(v["subject"]), Version: int(max(version, 0)), Permanent: v["permanent"] != ""}
+	d.List = func(ctx context.Context, subject string, deleted bool) (all []admin.SchemaVersion, _ error) {
+		filter := registry.Live
+		if deleted {
+			filter = registry.WithDeleted
 		}
-		remove := func(permanent bool) (err error) {
-			if subject := canonicalSubject(v["subject"]); version < 0 {
-				_, err = r.schemas().DeleteSubject(r.ctx, subject, permanent)
-			} else {
-				_, err = r.schemas().DeleteVersion(r.ctx, subject, int32(version), permanent)
+		versions, err := r.schemas().Versions(ctx, subject, filter)
+		for _, one := range versions {
+			all = append(all, adminVersion(one))
+		}
+		return all, cmp.Or(versionErr, registryError(err))
+	}
+
+	d.Delete = func(ctx context.Context, subject string, version int, permanent bool) (all []int, _ error) {
+		remove := func(permanent bool) ([]int32, error) {
+			if version == 0 {
+				return r.schemas().DeleteSubject(ctx, subject, permanent)
 			}
-			return err
+			n, err := r.schemas().DeleteVersion(ctx, subject, int32(version), permanent)
+			return []int32{n}, err
 		}
 		// The registry removes only what is soft-deleted. If that was done earlier, it reports the schema as not found.
-		err = remove(false)
-		if v["permanent"] != "" && (err == nil || isNotFound(err)) {
-			err = remove(true)
+		numbers, err := remove(false)
+		if permanent && (err == nil || isNotFound(err)) {
+			numbers, err = remove(true)
 		}
-		return pathTo("/schemas"), registryError(err)
-	},
+		for _, n := range numbers {
+			all = append(all, int(n))
+		}
+		return all, registryError(err)
+	}
+	return d
 }
 
 // checkSchemaForm only provides the fields of checkSchemaPage. It changes nothing, so it is not one of forms.
@@ -112,7 +143,10 @@ func checkSchemaPage(r *request) (any, error) {
 	case len(reasons) > 0:
 		p.Error = "The schema is not compatible.\n" + strings.Join(reasons, "\n")
 	default:
-		p.Success = "The schema is compatible."
+		p.Result = &result{Summary: "The schema is compatible.", Tone: "ok"}
+		if _, err := r.schemas().Version(r.ctx, in.Subject, registry.Latest, registry.Live); isNotFound(err) {
+			p.Result = resultOf(change.NoSubject(in.Subject), nil)
+		}
 	}
 	return p, nil
 }
@@ -138,28 +172,13 @@ func referenceLines(references []registry.Reference) (lines []string) {
 	return lines
 }
 
-// cutVersion parses SUBJECT@VERSION, or a subject alone, which means its latest version.
-func cutVersion(text string) (subject string, version int32) {
-	if at := strings.LastIndexByte(text, '@'); at >= 0 {
-		if n, err := strconv.ParseInt(text[at+1:], 10, 32); err == nil {
-			return text[:at], int32(n)
-		}
-	}
-	return text, registry.Latest
-}
-
 func schemaOf(v values) (registry.Version, error) {
 	s := &registry.Schema{Type: schema.Type(v["type"]), Text: v["schema"]}
-	for _, line := range v.lines("references") {
-		name, target, _ := strings.Cut(line, "=")
-		ref := registry.Reference{Name: name}
-		ref.Subject, ref.Version = cutVersion(target)
-		if ref.Name == "" || ref.Subject == "" {
-			return registry.Version{}, invalid("Write each reference as `NAME=SUBJECT@VERSION`.")
-		}
-		s.References = append(s.References, ref)
+	references, err := change.References(s.Type, s.Text, v.lines("references"))
+	for _, ref := range references {
+		s.References = append(s.References, registry.Reference{Name: ref.Name, Subject: ref.Subject, Version: int32(ref.Version)})
 	}
-	return registry.Version{Subject: canonicalSubject(v["subject"]), Schema: s}, nil
+	return registry.Version{Subject: canonicalSubject(v["subject"]), Schema: s}, err
 }
 
 func schemaCommand(verb string) func(values) string {

@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/change"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 
@@ -20,11 +19,14 @@ func topicTab(tab string) func(values) string {
 }
 
 // checkTopicID refuses a form that was opened for an earlier topic of the same name (W11).
-func (r *request) checkTopicID(name, id string) error {
-	t, err := r.topicNamed(name)
-	if err == nil && t.ID != id {
+func (r *request) checkTopicID(v values) error {
+	if v["id"] == "" {
+		return nil
+	}
+	t, err := r.topicNamed(v["topic"])
+	if err == nil && t.ID != v["id"] {
 		return statusError{http.StatusConflict,
-			fmt.Sprintf("Nothing was changed: topic %s was deleted and created again after this page was loaded.", name)}
+			fmt.Sprintf("Nothing was changed: topic %s was deleted and created again after this page was loaded.", v["topic"])}
 	}
 	return err
 }
@@ -44,85 +46,69 @@ func (v values) integer(name string, bits int) (int64, error) {
 // timeHelp ends the help of each field that takes a position.
 const timeHelp = "a UTC time such as `2026-11-24 10:00`, a date, Unix milliseconds, or an age such as `-7d`."
 
-// position parses a field with a position.
-func (v values) position(name string) (admin.Position, error) {
-	return admin.ParsePosition(strings.TrimSpace(v[name]), time.Now())
-}
-
-// pairs parses a field with one KEY=VALUE per line.
-func (v values) pairs(name string) (all [][2]string, err error) {
-	for _, line := range v.lines(name) {
-		key, value, ok := strings.Cut(line, "=")
-		if !ok || key == "" {
-			return nil, invalid("Each line of the field %s must be KEY=VALUE, but one is %.100q.", name, line)
-		}
-		all = append(all, [2]string{key, value})
-	}
-	return all, nil
-}
-
 var createTopicForm = &form{
-	name: "create-topic", section: "Topics", title: "Create topic", done: "The topic was created.",
+	name: "create-topic", section: "Topics", title: "Create topic",
 	fields: []field{
 		{Name: "name", Label: "Name", Required: true, Example: "orders", Help: "Letters, digits, dots, underscores and hyphens."},
 		{Name: "partitions", Label: "Partitions", Kind: "number", Example: "cluster default",
 			Help: "The most consumers of one group that can share the topic. Partitions can be added later, but not removed."},
 		{Name: "replication", Label: "Replication factor", Kind: "number", Example: "cluster default"},
-		{Name: "settings", Label: "Settings", Kind: "text", Example: "retention.ms=86400000", Help: "One KEY=VALUE per line."},
+		{Name: "settings", Label: "Settings", Kind: "text", Example: "retention.ms=7d", Help: "One KEY=VALUE per line."},
 	},
 	needs: func(values) permission { return permission{op: acl.Create, on: acl.Topic} }, back: always("/topics"),
 	command: func(v values) string {
 		return streambus("topic create", cmp.Or(v["name"], "NAME")).flag("--partitions", v["partitions"]).
 			flag("--replication-factor", v["replication"]).flag("--config", v.lines("settings")...).String()
 	},
-	apply: func(r *request, v values) (string, error) {
+	apply: func(r *request, v values) (change.Report, error) {
 		partitions, err1 := v.integer("partitions", 32)
 		replication, err2 := v.integer("replication", 16)
-		settings, err3 := v.pairs("settings")
-		if err := cmp.Or(err1, err2, err3); err != nil {
-			return "", err
+		if err := cmp.Or(err1, err2); err != nil {
+			return change.Report{}, err
 		}
-		t := admin.NewTopic{Partitions: int32(partitions), Replication: int16(replication), Settings: map[string]string{}}
-		for _, s := range settings {
-			t.Settings[s[0]] = s[1]
-		}
-		_, err := r.admin.CreateTopics(r.ctx, t, v["name"])
+		t := admin.NewTopic{Partitions: int32(partitions), Replication: int16(replication)}
+		return change.CreateTopics(r.ctx, r.admin, t, v.lines("settings"), v["name"])
+	},
+	next: func(r *request, v values) string {
 		if !r.may(permission{acl.Describe, acl.Topic, v["name"]}) {
-			return pathTo("/topics"), err
+			return pathTo("/topics")
 		}
-		return topicURL(v["name"]), err
+		return topicURL(v["name"])
 	},
 }
 
 var topicSettingForm = &form{
-	name: "topic-setting", section: "Topics", title: "Change setting", label: "Edit", done: "The setting was changed.",
+	name: "topic-setting", section: "Topics", title: "Change setting", label: "Edit",
 	subject: []string{"topic", "id", "key"},
 	fields: []field{
-		{Name: "value", Label: "Value"},
+		{Name: "value", Label: "Value",
+			Help: "A key that ends in `.ms` also takes a duration such as `7d`, and one in `.bytes` a size such as `10 GB`."},
 		{Name: "unset", Label: "Use the default instead", Kind: "checkbox"},
 	},
 	needs: onSubject(acl.AlterConfigs, acl.Topic, "topic"), back: topicTab("/settings"),
 	command: func(v values) string {
-		if v["unset"] != "" {
-			return streambus("topic alter", v["topic"]).flag("--unset", v["key"]).String()
-		}
-		return streambus("topic alter", v["topic"]).flag("--set", v["key"]+"="+v["value"]).String()
+		set, unset := settingOf(v)
+		return streambus("topic alter", v["topic"]).flag("--set", set...).flag("--unset", unset...).String()
 	},
-	apply: func(r *request, v values) (string, error) {
-		if err := r.checkTopicID(v["topic"], v["id"]); err != nil {
-			return "", err
-		}
-		set, unset := map[string]string{v["key"]: v["value"]}, []string(nil)
-		if v["unset"] != "" {
-			set, unset = nil, []string{v["key"]}
-		}
-		_, err := r.admin.AlterSettings(r.ctx, admin.Resource{Topic: v["topic"]}, set, unset, false)
-		return topicURL(v["topic"]) + "/settings", err
+	caution: func(r *request, v values) (change.Plan, error) {
+		set, _ := settingOf(v)
+		return change.PlanRetention(r.ctx, r.admin, v["topic"], set)
+	},
+	apply: func(r *request, v values) (change.Report, error) {
+		set, unset := settingOf(v)
+		return change.AlterSettings(r.ctx, r.admin, admin.Resource{Topic: v["topic"]}, set, unset, false)
 	},
 }
 
+func settingOf(v values) (set, unset []string) {
+	if v["unset"] != "" {
+		return nil, []string{v["key"]}
+	}
+	return []string{v["key"] + "=" + v["value"]}, nil
+}
+
 var addPartitionsForm = &form{
-	name: "add-partitions", section: "Topics", title: "Add partitions", done: "The partitions were added.",
+	name: "add-partitions", section: "Topics", title: "Add partitions",
 	about:   "Producers will map keys to other partitions, so the order of each key's records is lost across this change.",
 	subject: ofTopic,
 	fields:  []field{{Name: "total", Label: "New number of partitions", Kind: "number", Required: true}},
@@ -130,55 +116,49 @@ var addPartitionsForm = &form{
 	command: func(v values) string {
 		return streambus("topic add-partitions", v["topic"]).flag("--total", cmp.Or(v["total"], "N")).String()
 	},
-	apply: func(r *request, v values) (string, error) {
+	apply: func(r *request, v values) (change.Report, error) {
 		total, err := v.integer("total", 32)
-		if err = cmp.Or(err, r.checkTopicID(v["topic"], v["id"])); err != nil {
-			return "", err
+		if err != nil {
+			return change.Report{}, err
 		}
-		_, err = r.admin.AddPartitions(r.ctx, int(total), false, v["topic"])
-		return topicURL(v["topic"]) + "/partitions", err
+		return change.AddPartitions(r.ctx, r.admin, int(total), false, v["topic"])
 	},
 }
 
 // scope joins a topic and its partitions as the command line does.
 func scope(topic, partitions string) string {
-	return strings.TrimSuffix(topic+":"+strings.ReplaceAll(partitions, " ", ""), ":")
+	if partitions == "" {
+		return topic
+	}
+	return topic + ":" + partitions
 }
 
 var trimTopicForm = &form{
-	name: "trim-topic", section: "Topics", title: "Delete records", done: "The records were deleted.",
+	name: "trim-topic", section: "Topics", title: "Delete records",
 	about:   "Deletes the oldest records on all replicas. This cannot be undone.",
 	subject: ofTopic, confirm: "topic",
 	fields: []field{
 		{Name: "before", Label: "Delete everything before", Required: true, Example: "end",
 			Help: "`end`, an offset, " + timeHelp},
-		{Name: "partitions", Label: "Partitions", Example: "all", Help: "Numbers separated by commas."},
+		{Name: "partitions", Label: "Partitions", Example: "all", Help: "Numbers separated by commas or spaces."},
 	},
 	needs: onSubject(acl.Delete, acl.Topic, "topic"), back: topicTab("/partitions"),
 	command: func(v values) string {
 		return streambus("topic trim", scope(v["topic"], v["partitions"])).flag("--before", cmp.Or(v["before"], "POSITION")).String()
 	},
-	apply: func(r *request, v values) (string, error) {
-		before, err1 := v.position("before")
-		_, partitions, err2 := admin.ParseTopicPartitions(scope(v["topic"], v["partitions"]))
-		if err := cmp.Or(err1, err2, r.checkTopicID(v["topic"], v["id"])); err != nil {
-			return "", err
-		}
-		_, err := r.admin.Trim(r.ctx, v["topic"], partitions, before)
-		return topicURL(v["topic"]) + "/partitions", err
+	plan: func(_ *request, v values) change.Planned {
+		return change.Trim{Target: scope(v["topic"], v["partitions"]), Before: v["before"]}
 	},
 }
 
 var deleteTopicForm = &form{
-	name: "delete-topic", section: "Topics", title: "Delete topic", done: "The topic was deleted.",
+	name: "delete-topic", section: "Topics", title: "Delete topic",
 	about:   "Deletes the topic, all its records and the offsets that groups have committed for it. This cannot be undone.",
 	subject: ofTopic, confirm: "topic",
 	needs: onSubject(acl.Delete, acl.Topic, "topic"), back: topicTab(""),
 	command: func(v values) string { return streambus("topic delete", v["topic"]).String() },
-	apply: func(r *request, v values) (string, error) {
-		if err := r.checkTopicID(v["topic"], v["id"]); err != nil { // the ID must belong to the name that was typed
-			return "", err
-		}
-		return pathTo("/topics"), r.admin.DeleteTopicByID(r.ctx, v["id"])
+	plan: func(_ *request, v values) change.Planned {
+		return change.DeleteTopics{Names: []string{v["topic"]}, ID: v["id"]}
 	},
+	next: goTo("/topics"),
 }

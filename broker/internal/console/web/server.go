@@ -58,12 +58,15 @@ type console struct {
 	Options
 	slots     *fair.Slots       // one per request in progress
 	downloads *fair.Slots       // one per file that is being built or sent
+	running   *fair.Slots       // one per submission in progress
 	warned    loglimit.Interval // about slots
+
+	submissions submissions
 }
 
 // New returns the handler of the console.
 func New(o Options) http.Handler {
-	c := &console{Options: o, slots: fair.NewSlots(maxRequests), downloads: fair.NewSlots(maxDownloads)}
+	c := &console{Options: o, slots: fair.NewSlots(maxRequests), downloads: fair.NewSlots(maxDownloads), running: fair.NewSlots(maxRunning)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+prefix+"/assets/{name}", serveAsset)
 	for _, rt := range allRoutes(o.ReadOnly) {
@@ -124,6 +127,15 @@ func (r *request) run(handle func(*request) (any, error)) (data any, err error) 
 		return nil, statusError{r.status, fmt.Sprintf("This broker is already serving %d console requests. Try again in a moment.", maxRequests)}
 	}
 	defer r.console.slots.Release(r.holder)
+	if err := r.connect(); err != nil {
+		return nil, err
+	}
+	defer r.admin.Close()
+	return handle(r)
+}
+
+// connect sets r.admin, whose connections end with r.ctx.
+func (r *request) connect() (err error) {
 	r.admin, err = admin.Connect(admin.Options{
 		Dial: func(context.Context) (net.Conn, error) {
 			c := r.console.Dial(r.ctx)
@@ -132,11 +144,7 @@ func (r *request) run(handle func(*request) (any, error)) (data any, err error) 
 		},
 		Via: "this broker", ClientID: "streambus-console", Timeout: callTimeout,
 	})
-	if err != nil {
-		return nil, err
-	}
-	defer r.admin.Close()
-	return handle(r)
+	return err
 }
 
 // request is one HTTP request. It is also the dot of the page's template.
@@ -149,8 +157,10 @@ type request struct {
 	query       url.Values
 	admin       *admin.Client // acts as the user; valid while the handler runs
 	permissions *acl.View
-	holder      string // of its slots
-	status      int    // of a page that has no error
+	holder      string      // of its slots
+	status      int         // of a page that has no error
+	submission  *submission // that this request applies, if any
+	managed     bool        // Topic belongs to the schema registry; set by loadTopic
 
 	Section  string
 	Topic    admin.TopicHealth // set by loadTopic

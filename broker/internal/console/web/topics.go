@@ -129,6 +129,10 @@ func (r *request) loadTopic() (err error) {
 	if r.Topic, err = r.topicNamed(r.PathValue("topic")); err != nil {
 		return err
 	}
+	if r.TopicName() == "_schemas" && r.may(permission{acl.DescribeConfigs, acl.Topic, "_schemas"}) {
+		s, _ := r.admin.Settings(r.ctx, admin.Resource{Topic: "_schemas"}, true, "schema.registry.managed")
+		r.managed = len(s) == 1 && s[0].Value == "true"
+	}
 	var sizes map[int32]int64
 	var partitions []admin.Partition
 	var traffic observe.Traffic

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // AnyWeb serves the console and the schema registry on a free port. WebPassword is the password that Login sets.
@@ -75,6 +76,29 @@ func (v *Visitor) Get(path string) WebPage { return v.Send(http.MethodGet, path,
 // Post submits a form, given pairs of fields and values.
 func (v *Visitor) Post(path string, pairs ...string) WebPage {
 	return v.With("Content-Type", "application/x-www-form-urlencoded").Send(http.MethodPost, path, WebQuery(pairs...))
+}
+
+// Submit is Post, and then applies the form's preview if it has one.
+func (v *Visitor) Submit(path string, pairs ...string) WebPage {
+	v.T.Helper()
+	p := v.Post(path, pairs...)
+	if plan := p.Field("plan"); plan != "" {
+		return v.Post(path, append(slices.Clone(pairs), "plan", plan)...)
+	}
+	return p
+}
+
+// Field returns the value of a hidden field, or "".
+func (p WebPage) Field(name string) string {
+	return p.Link(regexp.MustCompile(`name="` + name + `" value="([^"]*)"`))
+}
+
+// Follow returns the page that a response redirects to, or else the response.
+func (p WebPage) Follow(v *Visitor) WebPage {
+	if p.StatusCode != http.StatusSeeOther {
+		return p
+	}
+	return v.Get(p.Header.Get("Location"))
 }
 
 // Send sends any request, and reads the whole response.
@@ -193,6 +217,35 @@ func (b WebBroker) SeedGroup(group, topic string, offset int64) {
 	if err := b.Root.ResetOffsets(b.T.Context(), group, []admin.OffsetReset{{Topic: topic, To: offset}}); err != nil {
 		b.T.Fatal(err)
 	}
+}
+
+// SeedDeadLetters creates an empty topic, a share group of the same name, and the topic dlq.NAME with the letters of n
+// jobs, which belong to the partitions in turn.
+func (b WebBroker) SeedDeadLetters(name string, partitions, n int) {
+	b.T.Helper()
+	ctx := b.T.Context()
+	must := func(_ any, err error) {
+		b.T.Helper()
+		if err != nil {
+			b.T.Fatal(err)
+		}
+	}
+	must(b.Root.CreateTopics(ctx, admin.NewTopic{Partitions: int32(partitions), Replication: 1}, name))
+	must(b.Root.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 1,
+		Settings: map[string]string{"errors.deadletterqueue.group.enable": "true"}}, "dlq."+name))
+	must(nil, b.Root.ResetShareOffsets(ctx, name, []admin.OffsetReset{{Topic: name}}))
+	must(b.Root.AlterSettings(ctx, admin.Resource{Group: name}, map[string]string{"errors.deadletterqueue.topic.name": "dlq." + name}, nil, false))
+
+	var letters []*kgo.Record
+	for i := range n {
+		letter := &kgo.Record{Topic: "dlq." + name, Value: fmt.Append(nil, "job ", i)}
+		for field, value := range map[string]any{"topic": name, "partition": i % partitions, "offset": i / partitions, "group": name,
+			"delivery.count": 1, "message": "rejected"} {
+			letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + field, Value: fmt.Append(nil, value)})
+		}
+		letters = append(letters, letter)
+	}
+	must(nil, b.Client().ProduceSync(ctx, letters...).FirstErr())
 }
 
 // Link returns the URL that a pattern captures, or "".

@@ -101,12 +101,30 @@ const page = (() => {
   });
 
   document.addEventListener("input", ({ target }) => {
-    const { form } = /** @type {HTMLInputElement} */ (target);
+    const { form, name } = /** @type {HTMLInputElement} */ (target);
     if (form?.hasAttribute("data-filter")) filter(form);
-    if (form?.hasAttribute("data-command")) {
+    if (form?.hasAttribute("data-command") && name !== "confirm") {
       document.getElementById("preview")?.remove(); // it no longer matches the fields
       showCommand(form);
     }
+  });
+
+  // A form disables its buttons once the browser has read their values, until the broker must have responded. The
+  // broker also ignores a second submission.
+  document.addEventListener("submit", (event) => {
+    const form = /** @type {HTMLFormElement} */ (event.target);
+    if (!form.hasAttribute("data-command")) return;
+    const buttons = [...form.querySelectorAll("button")];
+    setTimeout(() => buttons.forEach((button) => (button.disabled = true)));
+    setTimeout(() => buttons.forEach((button) => (button.disabled = false)), 12000);
+    addEventListener("pageshow", () => buttons.forEach((button) => (button.disabled = false)), { once: true });
+  });
+
+  // Enter in the confirmation applies the preview. Otherwise it would press the form's first button, Preview.
+  document.addEventListener("keydown", (event) => {
+    if (event.key !== "Enter" || /** @type {Element} */ (event.target).id !== "f-confirm") return;
+    event.preventDefault();
+    document.getElementById("apply").click();
   });
 
   // A button with data-copy copies that attribute, or else the text of the element before it.
@@ -127,11 +145,6 @@ const page = (() => {
   });
 
   document.addEventListener("DOMContentLoaded", () => {
-    const url = new URL(location.href);
-    if (url.searchParams.has("done")) { // a reload or a shared link must not repeat the message
-      url.searchParams.delete("done");
-      history.replaceState(null, "", url);
-    }
     updated();
     if (!document.querySelector("[data-live]")) return;
     setTimeout(refreshForever, refreshMs);
