@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -9,12 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode"
 
 	"github.com/bazelbuild/buildtools/build"
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script"
 )
@@ -27,8 +30,9 @@ func newFmt(stdin io.Reader, stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "fmt [FILE | DIR]…", Short: "Format scripts",
 		Long: `Formats scripts in buildifier style. By default it prints the result to stdout; -l lists the files that would change,
--d shows a diff, and only -w modifies files. Without arguments it reads stdin. A file with a syntax error is left
-unchanged, and the exit code is 107. With -l or -d, the exit code is 99 if a file would change.`,
+-d shows a diff, and only -w modifies files. Without arguments it reads stdin. A file is left unchanged, and the exit
+code is 107, if it has a syntax error or if the formatted text would not be the same program.
+With -l or -d, the exit code is 99 if a file would change.`,
 		Example: `  loadscript fmt -w scripts
   loadscript fmt -d scripts/spike.star`,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -40,8 +44,7 @@ unchanged, and the exit code is 107. With -l or -d, the exit code is 99 if a fil
 				if err != nil {
 					return err
 				}
-				_, err = f.one("stdin", text, stdout, stderr)
-				return err
+				return exitWith(f.one("stdin", text, stdout, stderr))
 			}
 			files, err := scriptFiles(args)
 			if err != nil {
@@ -89,36 +92,25 @@ func (f *formatFlags) all(files []string, stdout, stderr io.Writer) error {
 		if err != nil {
 			return &exit{code: plan.ExitConfig, msg: err.Error()}
 		}
-		formatted, err := f.one(path, text, stdout, stderr)
-		var e *exit
-		if errors.As(err, &e) {
-			worst = plan.Worse(worst, e.code)
-			if formatted == nil {
-				continue
-			}
-		}
-		if f.write && !bytes.Equal(text, formatted) {
-			if err := writeBack(path, formatted); err != nil {
-				return &exit{code: plan.ExitInternal, msg: err.Error()}
-			}
-		}
+		worst = plan.Worse(worst, f.one(path, text, stdout, stderr))
 	}
-	if worst != plan.ExitPass {
-		return &exit{code: worst}
-	}
-	return nil
+	return exitWith(worst)
 }
 
-// one formats one text and prints what the flags ask for. It returns nil text on a syntax error.
-func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) ([]byte, error) {
-	formatted, err := format(name, text)
-	if err != nil {
-		var diags script.Errors
-		if !errors.As(err, &diags) {
-			return nil, err
-		}
-		diags.Print(stderr)
-		return nil, &exit{code: plan.ExitScript}
+// exitWith returns the error for an exit code whose reason has been printed, or nil for success.
+func exitWith(code plan.ExitCode) error {
+	if code == plan.ExitPass {
+		return nil
+	}
+	return &exit{code: code}
+}
+
+// one formats one text, and prints or writes what the flags ask for.
+func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) plan.ExitCode {
+	formatted, problems := format(name, text)
+	if problems != nil {
+		problems.Print(stderr)
+		return plan.ExitScript
 	}
 	changed := !bytes.Equal(text, formatted)
 	switch {
@@ -129,27 +121,74 @@ func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) ([
 	case !f.list && !f.diff && !f.write:
 		stdout.Write(formatted)
 	}
-	if changed && !f.write && (f.list || f.diff) {
-		return formatted, &exit{code: plan.ExitThreshold}
+	switch {
+	case changed && f.write:
+		if err := writeBack(name, formatted); err != nil {
+			report.Printf(stderr, "loadscript: %v\n", err)
+			return plan.ExitInternal
+		}
+	case changed && (f.list || f.diff):
+		return plan.ExitThreshold
+	}
+	return plan.ExitPass
+}
+
+// format formats like buildifier, without its Bazel-specific rewrites. Buildifier has a parser of its own, so format
+// returns a result only if the interpreter's parser reads it as the same program.
+func format(name string, src []byte) ([]byte, script.Errors) {
+	src = text.ToUTF8(src) // decode as run does
+	if problems, ok := errors.AsType[script.Errors](script.CheckSyntax(name, src)); ok {
+		return nil, problems
+	}
+	lines := strings.Split(string(src), "\n")
+	refuse := func(line int, why string) script.Errors {
+		line = min(max(line, 1), len(lines))
+		if strings.Contains(string(src), "\n\t") {
+			why += "; indent with spaces instead of tabs"
+		}
+		return script.Errors{{Pos: plan.Pos{File: name, Line: line, Column: 1}, Width: 1,
+			Source: strings.TrimSuffix(lines[line-1], "\r"), Message: "not formatted: " + why}}
+	}
+
+	// A pattern such as lib/* also matches schemas and samples. They are valid Starlark, but its style breaks them.
+	if !strings.HasSuffix(name, ".star") && json.Valid(src) {
+		return nil, refuse(1, "this is JSON, not a script")
+	}
+	file, err := build.ParseDefault(name, src)
+	if err != nil {
+		where, _ := errors.AsType[build.ParseError](err)
+		return nil, refuse(where.Pos.Line, "the syntax is valid, but the formatter does not support it")
+	}
+	build.Walk(file, func(e build.Expr, _ []build.Expr) { keepNonASCII(e) })
+	formatted := build.FormatWithoutRewriting(file)
+	if line, same := script.SameProgram(src, formatted); !same {
+		return nil, refuse(line, "the formatter would change the meaning of the script")
 	}
 	return formatted, nil
 }
 
-// format formats like buildifier, without its Bazel-specific rewrites.
-func format(name string, src []byte) ([]byte, error) {
-	src = text.ToUTF8(src) // decode as run does
-	if err := script.CheckSyntax(name, src); err != nil {
-		return nil, err
+// keepNonASCII gives a non-ASCII string in single quotes its double quotes. Buildifier would otherwise quote it again,
+// with octal escapes that the interpreter forbids.
+func keepNonASCII(e build.Expr) {
+	s, ok := e.(*build.StringExpr)
+	if !ok || !strings.HasPrefix(s.Token, "'") || strings.Contains(s.Value, `"`) {
+		return
 	}
-	file, err := build.ParseDefault(name, src)
-	if err != nil {
-		return nil, fmt.Errorf("formatting %s: %w", name, err)
+	if strings.ContainsFunc(s.Value, func(r rune) bool { return r > unicode.MaxASCII }) {
+		quotes := `"`
+		if s.TripleQuote {
+			quotes = `"""`
+		}
+		s.Token = quotes + s.Token[len(quotes):len(s.Token)-len(quotes)] + quotes
 	}
-	return build.FormatWithoutRewriting(file), nil
 }
 
 // writeBack replaces a file atomically and keeps its permissions.
 func writeBack(path string, text []byte) error {
+	path, err := filepath.EvalSymlinks(path) // replace the target, not the link
+	if err != nil {
+		return err
+	}
 	st, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -160,12 +199,9 @@ func writeBack(path string, text []byte) error {
 	}
 	defer os.Remove(tmp.Name())
 	_, err = tmp.Write(text)
-	err = errors.Join(err, tmp.Chmod(st.Mode().Perm()), tmp.Close())
+	err = errors.Join(err, tmp.Chmod(st.Mode().Perm()), tmp.Sync(), tmp.Close())
 	if err != nil {
 		return err
-	}
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real // replace the target, not the link
 	}
 	return os.Rename(tmp.Name(), path)
 }

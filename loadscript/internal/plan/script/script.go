@@ -272,18 +272,6 @@ func TitleOf(path string, src []byte) (string, error) {
 	return firstLine((&source{file: file}).docstring()), nil
 }
 
-// CheckSyntax returns the syntax error of a text as an Errors; nil if it has none.
-func CheckSyntax(name string, text []byte) error {
-	if _, err := dialect.Parse(name, text, 0); err != nil {
-		s := newSession(Options{Path: name}, builtins)
-		src := newSource(name, text)
-		s.sources.add(src)
-		s.diags.reportSyntax(src, err)
-		return s.diags.found
-	}
-	return nil
-}
-
 // Default limits of an evaluation.
 const (
 	defaultSteps = 10_000_000
