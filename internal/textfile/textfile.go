@@ -27,19 +27,29 @@ var ErrBinary = fmt.Errorf("%w text, but binary", ErrEncoding)
 // Decode returns b without byte-order marks and with LF line endings. It removes a mark at the start of any line,
 // because concatenating files, as for a CA bundle, leaves marks there. Errors: ErrEncoding.
 func Decode(b []byte) ([]byte, error) {
+	b, err := DecodeKeepingLineEndings(b)
+	if err != nil {
+		return nil, err
+	}
+	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")), nil
+}
+
+// DecodeKeepingLineEndings is Decode for a payload, in which CR and CRLF are data.
+func DecodeKeepingLineEndings(b []byte) ([]byte, error) {
 	if text.IsUTF16(b) {
 		return nil, fmt.Errorf("%w, but probably UTF-16, which some editors call Unicode: save it as UTF-8", ErrEncoding)
 	} else if bytes.IndexByte(b, 0) >= 0 {
 		return nil, ErrBinary
 	}
-	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
-	b = bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))
 	out := make([]byte, 0, len(b))
 	for line := range bytes.Lines(b) {
-		for bytes.HasPrefix(line, []byte(text.ByteOrderMark)) {
-			line = line[len(text.ByteOrderMark):]
+		for line := range bytes.SplitAfterSeq(line, []byte("\r")) {
+			for bytes.HasPrefix(line, []byte(text.ByteOrderMark)) {
+				line = line[len(text.ByteOrderMark):]
+			}
+			out = append(out, line...)
 		}
-		out = append(out, line...)
 	}
 	return out, nil
 }

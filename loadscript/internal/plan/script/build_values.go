@@ -11,6 +11,7 @@ import (
 	"go.starlark.net/lib/json"
 	"go.starlark.net/starlark"
 
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/plan/script/units"
@@ -92,13 +93,25 @@ func templateText(c *call) (text, param string) {
 		c.reject("", "the template is missing: give its text, or a file", "", example)
 	default:
 		name := arg[string](c, "file")
-		text, err := fileText(c, name)
+		text, err := c.s.dir.content(name)
+		if err == nil {
+			text, err = textfile.DecodeKeepingLineEndings(text)
+		}
 		if err != nil {
 			c.reject("file", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", example)
 		}
-		return strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r"), "file"
+		return trimFinalNewline(string(text)), "file"
 	}
 	return "", ""
+}
+
+// trimFinalNewline removes the LF or CRLF that editors add to a file. A final CR stays if it is alone, or if the text has
+// other lone CRs, as an HL7 message does after each segment.
+func trimFinalNewline(text string) string {
+	if strings.Count(text, "\r") == strings.Count(text, "\r\n") && strings.HasSuffix(text, "\r\n") {
+		return strings.TrimSuffix(text, "\r\n")
+	}
+	return strings.TrimSuffix(text, "\n")
 }
 
 func buildTemplate(c *call) (any, error) {

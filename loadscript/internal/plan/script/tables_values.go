@@ -40,7 +40,8 @@ var valueTables = []*Builtin{
 	},
 	{
 		Name: "gen.template", Since: since, Max: 2, Returns: forValue, build: buildTemplate,
-		Doc:     "Text with placeholders. {{name}} is replaced by the value of that name; {{seq}}, {{uuid}} and {{now}} are built in.",
+		Doc: "Text with placeholders. {{name}} is replaced by the value of that name; {{seq}}, {{uuid}} and {{now}} are built in. " +
+			"If the text is a JSON object or array, a value inside one of its strings is escaped.",
 		Example: `gen.template("{{seq}},{{now}},{{country}}", {"country": gen.pick(["de", "fr", "jp"])})`,
 		Params: []Param{
 			{Name: "text", Type: optional(typeString), Default: starlark.None, Doc: "the template; None: read file", Example: `"{{seq}},{{now}}"`},
@@ -49,7 +50,7 @@ var valueTables = []*Builtin{
 			{Name: "size", Type: optional(typeSizes), Default: starlark.None,
 				Doc: "total size, reached by padding a gen.filler(); None: no padding"},
 			{Name: "file", Type: optional(typeString), Default: starlark.None, Since: "0.9", Example: `"lib/order.xml"`,
-				Doc: "a text file that holds the template, relative to the script's directory; its last line break is dropped"},
+				Doc: "a text file that holds the template, relative to the script's directory; it keeps its line endings, except for a final LF or CRLF"},
 		},
 	},
 	{

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -18,6 +19,44 @@ func TestTemplateFromAFile(t *testing.T) {
 		if _, err := evaluate(t, files, "", "value = gen.template("+args+")"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("gen.template(%s): got %v, want %q", args, err, want)
 		}
+	}
+}
+
+func TestTemplateKeepsItsLineEndings(t *testing.T) {
+	for file, want := range map[string]string{
+		"MSH|{{seq}}\rPID|1\r":   "MSH|0\rPID|1\r",
+		"MSH|{{seq}}\rPID|1\r\n": "MSH|0\rPID|1\r",
+		"a\r\n{{seq}}\r\n\r\n":   "a\r\n0\r\n",
+		"\ufeffa\r\n{{seq}}\nb":  "a\r\n0\nb",
+	} {
+		s, err := evaluate(t, map[string]string{"m.txt": file}, "", `value = gen.template(file = "m.txt")`)
+		if got := sampled(t, s, err, 1)[0]; got != "-|"+want {
+			t.Errorf("%q gives %q, want %q", file, got, want)
+		}
+	}
+}
+
+func TestJSONTemplateEscapesInsideStrings(t *testing.T) {
+	files := map[string]string{"p.csv": "name,n\n\"27\"\" \\ a\nb\",1\n"}
+	const setup = `row = gen.file("p.csv", json = True)`
+	for args, want := range map[string]string{
+		`'{"a": "{{x}}!", "b": "\\"{{x}}"}', {"x": row["name"]}`:   `{"a": "27\" \\ a\nb!", "b": "\"27\" \\ a\nb"}`,
+		`' ["{{x}}", {{seq}}]', {"x": 'a"b'}`:                      ` ["a\"b", 0]`,
+		`'{"a": {{x}}, "b": "{{x}}"}', {"x": gen.json({"k": 1})}`:  `{"a": {"k":1}, "b": "{\"k\":1}"}`,
+		`'{"a": "{{x}}", {{more}}}', {"x": '"', "more": '"b": 2'}`: `{"a": "\"", "b": 2}`,
+		`'<a b="{{x}}"/>', {"x": "\\"}`:                            `<a b="\"/>`,
+		`'[{{seq}}] "{{x}}"', {"x": "\\"}`:                         `[0] "\"`,
+		`'{{seq}},"{{x}}"', {"x": "\\"}`:                           `0,"\"`,
+	} {
+		s, err := evaluate(t, files, setup, "value = gen.template("+args+")")
+		if got := sampled(t, s, err, 1)[0]; got != "-|"+want {
+			t.Errorf("gen.template(%s) gives %s, want %s", args, got, want)
+		}
+	}
+
+	s, err := evaluate(t, files, setup, `value = gen.template('{"a": "{{x}}", "pad": "{{filler}}"}', {"x": row["name"]}, size = 200)`)
+	if got := sampled(t, s, err, 1)[0][len("-|"):]; len(got) != 200 || !json.Valid([]byte(got)) {
+		t.Errorf("padded to %d bytes: %s", len(got), got)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"sort"
 	"strconv"
@@ -113,10 +112,16 @@ func (c compiler) json(v plan.Value) (part, error) {
 		return nil, err
 	case !v.Is(plan.Textual) && (v.Schema == nil || v.Schema.Kind == "json"):
 		return inner, nil
-	case v.Is(plan.Unescaped) || needsNoEscape(inner):
-		return list{literal(`"`), inner, literal(`"`)}, nil
 	}
-	return &quoted{inner: inner}, nil
+	return list{literal(`"`), insideString(v, inner), literal(`"`)}, nil
+}
+
+// insideString returns p, which is the text of v, as the content of a JSON string.
+func insideString(v plan.Value, p part) part {
+	if needsNoEscape(p) || (v.Is(plan.Unescaped) && !isUse(v)) {
+		return p
+	}
+	return &escaped{inner: p}
 }
 
 // needsNoEscape reports whether all the text of p can stand in a JSON string as it is.
@@ -291,17 +296,21 @@ func (c compiler) pool(v plan.Value, as rendering) (part, error) {
 	if len(lines) == 0 {
 		return nil, fmt.Errorf("gen: %q contains no values", v.Path)
 	}
-	if as == asJSON || v.Documents {
-		lines = slices.Clone(lines)
+	// All workers share the plan's rows, unless this place must render some of them differently.
+	replace := func(i int, line []byte) {
+		if &lines[0] == &v.Pool[0] {
+			lines = slices.Clone(lines)
+		}
+		lines[i] = line
 	}
-	for i, line := range lines {
+	for i, line := range v.Pool {
 		switch {
 		case as == asJSON && len(line) == 0:
-			lines[i] = []byte("null")
+			replace(i, []byte("null"))
 		case as == asJSON && !v.Documents:
-			lines[i] = appendString(nil, line)
+			replace(i, appendString(nil, line))
 		case as != asJSON && v.Documents && len(line) > 0 && line[0] == '"':
-			lines[i] = appendText(nil, line)
+			replace(i, appendText(nil, line))
 		}
 	}
 	n := uint64(len(lines))
@@ -309,26 +318,6 @@ func (c compiler) pool(v plan.Value, as rendering) (part, error) {
 		return &pool{lines: lines, next: n - 1 - c.worker%n, step: n - c.workers%n, tombstones: as == asTopLevel}, nil
 	}
 	return &pool{lines: lines, next: c.worker % n, step: c.workers % n, tombstones: as == asTopLevel}, nil
-}
-
-var placeholder = regexp.MustCompile(`\{\{(\d+)\}\}`)
-
-func (c compiler) template(v plan.Value) (part, error) {
-	var l list
-	at := 0
-	for _, m := range placeholder.FindAllStringSubmatchIndex(v.Text, -1) {
-		i, err := strconv.Atoi(v.Text[m[2]:m[3]])
-		if err != nil || i >= len(v.List) {
-			return nil, fmt.Errorf("gen: the template refers to value %s of %d", v.Text[m[2]:m[3]], len(v.List))
-		}
-		inner, err := c.plain(v.List[i])
-		if err != nil {
-			return nil, err
-		}
-		l = append(l, literal(v.Text[at:m[0]]), inner)
-		at = m[1]
-	}
-	return join(append(l, literal(v.Text[at:]))), nil
 }
 
 // join flattens lists and merges adjacent literals.
@@ -552,18 +541,17 @@ func (p printable) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// quoted encodes its content as a JSON string.
-type quoted struct {
+// escaped encodes its content for the inside of a JSON string.
+type escaped struct {
 	inner part
 	text  []byte
 }
 
-func (p *quoted) append(g *Values, dst []byte) []byte {
+func (p *escaped) append(g *Values, dst []byte) []byte {
 	had := g.fillAt
 	g.fillAt = -1
 	p.text = p.inner.append(g, p.text[:0])
 	cut := g.fillAt
-	dst = append(dst, '"')
 	if cut >= 0 { // escaping moves the filler's position
 		dst = appendEscaped(dst, p.text[:cut])
 		g.fillAt = len(dst)
@@ -574,7 +562,7 @@ func (p *quoted) append(g *Values, dst []byte) []byte {
 	if had >= 0 {
 		g.fillAt = had
 	}
-	return append(dst, '"')
+	return dst
 }
 
 func appendString(dst, text []byte) []byte {
