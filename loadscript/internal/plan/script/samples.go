@@ -16,6 +16,9 @@ import (
 const (
 	maxPool      = 1_000_000
 	maxPoolBytes = 64 << 20
+	// maxConvertedBytes limits a table that a script converts to JSON itself. A larger one seldom fits a pool once each row
+	// has the names of the columns, and finding that out would take much of the script's time limit.
+	maxConvertedBytes = maxPoolBytes / 2
 )
 
 // recordChoices are the ways in which a file can delimit records.
@@ -46,7 +49,7 @@ func (h scriptDir) samples(how inputfile.Layout, allowDir bool) (pool [][]byte, 
 		return nil, nil, errors.New("is not a file")
 	case how.JSON && how.Header != nil && !*how.Header:
 		return nil, nil, errors.New("json = True needs a header, which names the fields")
-	case err == nil && st.Size() > maxPoolBytes:
+	case err == nil && (st.Size() > maxPoolBytes || (how.JSON && st.Size() > maxConvertedBytes)):
 		return nil, nil, errLargeFile
 	}
 	text, err := readBounded(f)

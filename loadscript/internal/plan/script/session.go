@@ -28,6 +28,7 @@ type session struct {
 	notes           []plan.Problem
 	missingSubjects []string
 	unscanned       *datafile.Source
+	files           map[string]loadedFile // by name and layout
 	printed         int
 	flows           []*built         // all that the script has made
 	generators      []*generator     // by plan.Value.Origin, from 1
@@ -38,7 +39,7 @@ type session struct {
 
 func newSession(opts Options, tables []*Builtin) *session {
 	s := &session{opts: opts, started: time.Now(), dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
-		modules: map[string]*module{}, tables: tables, streams: map[uint64]int{}, pooledLinks: map[int]plan.Pos{},
+		modules: map[string]*module{}, tables: tables, streams: map[uint64]int{}, files: map[string]loadedFile{}, pooledLinks: map[int]plan.Pos{},
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
 	s.dir.allowed = opts.AllowRead
 	s.diags.sources = &s.sources

@@ -2,6 +2,7 @@ package script
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -53,8 +54,30 @@ func (s *session) scan(name string, layout *inputfile.Layout) (source datafile.S
 	return source, summary, err
 }
 
-// fileValue returns the records of a file as a pool, which is streamed if the file is too large for the plan.
-func (s *session) fileValue(name string, how inputfile.Layout, allowDir bool) (v plan.Value, notes []string, err error) {
+// loadedFile is a result of readFile.
+type loadedFile struct {
+	value plan.Value
+	notes []string
+}
+
+// fileValue returns the records of a file as a pool. Calls that read a file in the same way share one copy of them.
+func (s *session) fileValue(name string, how inputfile.Layout, allowDir bool) (plan.Value, []string, error) {
+	key, err := json.Marshal([]any{name, how, allowDir})
+	if err != nil {
+		return plan.Value{}, nil, err
+	}
+	f, loaded := s.files[string(key)]
+	if !loaded {
+		f.value, f.notes, err = s.readFile(name, how, allowDir)
+	}
+	if err == nil {
+		s.files[string(key)] = f
+	}
+	return f.value, f.notes, err
+}
+
+// readFile returns the records of a file as a pool, which is streamed if the file is too large for the plan.
+func (s *session) readFile(name string, how inputfile.Layout, allowDir bool) (v plan.Value, notes []string, err error) {
 	v, how.Name = plan.Value{Kind: plan.ValuePool, Path: name}, name
 	v.Pool, notes, err = s.dir.samples(how, allowDir)
 	if !errors.Is(err, inputfile.ErrTooLarge) || how.Records == "whole" {

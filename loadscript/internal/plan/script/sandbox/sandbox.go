@@ -61,7 +61,8 @@ type request struct {
 type response struct {
 	Script []byte           // JSON, which unlike gob distinguishes empty lists from nil
 	Unused []script.Setting // Script.Unused
-	Pools  [][][]byte       // the pools that JSON omits, in the order of Plan.Pools
+	Pools  [][][]byte       // the distinct pools, which JSON omits
+	Uses   []int            // an index in Pools for each of Plan.Pools
 	Errors script.Errors
 	File   *fileError // an *fs.PathError
 	Other  string     // any other error
@@ -308,15 +309,34 @@ func pack(s *script.Script, err error) response {
 		a.Other = err.Error()
 	}
 	if s.Plan != nil {
-		for _, p := range s.Plan.Pools() {
-			a.Pools = append(a.Pools, *p)
-		}
+		a.Pools, a.Uses = distinct(s.Plan.Pools())
 	}
 	a.Script, err = json.Marshal(s)
 	if err != nil {
 		a.Other = "encode plan: " + err.Error()
 	}
 	return a
+}
+
+// distinct returns each pool once, and the index of each use's pool. Every column that a script takes from a table refers
+// to the whole table, and gob would copy it for each.
+func distinct(uses []*[][]byte) (pools [][][]byte, indexes []int) {
+	type identity struct {
+		first  *[]byte
+		length int
+	}
+	known := map[identity]int{}
+	for _, use := range uses {
+		id := identity{length: len(*use)}
+		if id.length > 0 {
+			id.first = &(*use)[0]
+		}
+		if _, ok := known[id]; !ok {
+			known[id], pools = len(pools), append(pools, *use)
+		}
+		indexes = append(indexes, known[id])
+	}
+	return pools, indexes
 }
 
 func (a *response) unpack() (*script.Script, error) {
@@ -330,7 +350,7 @@ func (a *response) unpack() (*script.Script, error) {
 	s.Unused = a.Unused
 	if s.Plan != nil {
 		for i, p := range s.Plan.Pools() {
-			*p = a.Pools[i]
+			*p = a.Pools[a.Uses[i]]
 		}
 	}
 	switch {

@@ -37,3 +37,51 @@ scenario("s", produce("t", key = keys.file("rows"), value = [gen.file("rows")]),
 		}
 	}
 }
+
+func TestTableIsHeldOnce(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"a.csv": "x,y,z\n1,2,3\n4,5,6\n", "b.csv": "x\n7\n8\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := Read(t.Context(), script.Options{Path: filepath.Join(dir, "x.star"), Source: []byte(`
+def send(name):
+    row = gen.file("a.csv", json = True)
+    scenario(name, produce("t", value = dict(row, b = gen.file("b.csv", json = True)["x"])), executor = records(1))
+send("one")
+send("two")`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	uses, copies := s.Plan.Pools(), map[*[]byte]bool{}
+	for _, pool := range uses {
+		copies[&(*pool)[0]] = true
+	}
+	if len(uses) != 8 || len(copies) != 2 {
+		t.Errorf("%d uses have %d copies of the two tables", len(uses), len(copies))
+	}
+	records, err := gen.NewRecords(&s.Plan.Scenarios[1].Produce[0], 1, 0, 1, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := string(records.Sample(0).Value), `{"x":4,"y":5,"z":6,"b":8}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestLargeTableIsNotConvertedInTheSandbox(t *testing.T) {
+	const rows = 4200
+	dir, cell := t.TempDir(), strings.Repeat("x", 4000)
+	if err := os.WriteFile(filepath.Join(dir, "a.csv"), []byte("a,b\n"+strings.Repeat(cell+","+cell+"\n", rows)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Read(t.Context(), script.Options{Path: filepath.Join(dir, "x.star"), Source: []byte(
+		`scenario("s", produce("t", value = dict(gen.file("a.csv", json = True), id = gen.uuid())), executor = records(1))`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if table := s.Plan.Scenarios[0].Produce[0].Value.Fields[1].Value.List[0]; table.Pool != nil || table.Rows() != rows {
+		t.Errorf("%d of %d rows are in the plan", len(table.Pool), table.Rows())
+	}
+}
