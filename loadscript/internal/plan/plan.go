@@ -136,6 +136,8 @@ type Produce struct {
 	// JavaBatch says that BatchBytes is the Java client's batch.size, which counts compressed bytes, and also sets how long
 	// Sticky stays on a partition.
 	JavaBatch bool `json:"java_batch,omitempty"`
+	// BatchGiven says that the script chose BatchBytes. Otherwise the run lowers it to the topic's limit.
+	BatchGiven bool `json:"batch_given,omitempty"`
 	// NoLinger says that the script or a client property has set Linger to 0, which is also its default.
 	NoLinger bool `json:"no_linger,omitempty"`
 	// Timestamps is nil if a record's timestamp is its send time.

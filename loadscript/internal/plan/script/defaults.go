@@ -32,9 +32,10 @@ func (c *call) producerDefaults(p *plan.Produce) {
 	if !p.Pinned {
 		p.Hash = cmp.Or(p.Hash, d.Hash)
 	}
+	p.BatchGiven = c.has("batch")
 	if d.BatchBytes > 0 { // the Java client sends a larger record in a batch of its own
 		fallBack(c, "batch", &p.BatchBytes, max(d.BatchBytes, p.SmallestBatch()))
-		p.JavaBatch = !c.has("batch")
+		p.JavaBatch = !p.BatchGiven
 	}
 	p.InFlight, p.DeliveryTimeout = d.InFlight, d.DeliveryTimeout
 }

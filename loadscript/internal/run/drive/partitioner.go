@@ -140,6 +140,15 @@ func (s *scenario) batchLimit(flow *plan.Produce) (int, error) {
 // is limited only if the broker would certainly refuse it, because a compressed one may fit.
 func capsBatch(flow *plan.Produce, limit int) bool {
 	accepted := cmp.Or(limit, plan.DefaultMessageBytes)
-	tooLarge := flow.BatchBytes > accepted && flow.SmallestBatch() <= accepted
-	return tooLarge && (flow.JavaBatch || (limit > 0 && flow.Compression == "none"))
+	random := flow.Value.Kind == plan.ValueBytes && flow.Value.Compressible == 0 && !flow.Value.Letters
+	switch {
+	case flow.BatchBytes <= accepted:
+		return false
+	case flow.SmallestBatch() > accepted:
+		// The client would refuse the largest records. That is harmless only if the broker would too, and helps only if
+		// the others fit.
+		othersFit := int(flow.Value.MeanSize())+plan.BatchOverhead <= accepted
+		return !flow.BatchGiven && limit > 0 && othersFit && (flow.Compression == "none" || random)
+	}
+	return !flow.BatchGiven || (limit > 0 && flow.Compression == "none")
 }

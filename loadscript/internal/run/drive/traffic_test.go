@@ -108,6 +108,26 @@ func TestLargeRecordsAndBatchesFitTheirTopic(t *testing.T) {
 	}
 }
 
+func TestDefaultBatchFitsASmallLimitWithAnyCodec(t *testing.T) {
+	t.Parallel()
+	const flow = `produce(topic("small", partitions = 1, config = {"max.message.bytes": "65536"}), linger = "1s", compression = %q, %s)`
+	// zstd is missing because its decoder's finalizer cannot run outside the bubble that made it.
+	for _, codec := range []string{"none", "gzip", "snappy", "lz4"} {
+		for _, value := range []string{`value = gen.bytes(1000)`, `value = gen.bytes(sizes.lognormal(p50 = 900, p99 = 2000))`} {
+			s, _ := traffic(t, scripted(t, fmt.Sprintf(flow, codec, value)+`, rate = 200, duration = "1s"`, plan.Defaults{}))
+			if s.Totals.Acked != 200 || s.Wire.MaxBatchBytes > 65536 {
+				t.Errorf("%s, %s: %d acknowledged, in batches of up to %d bytes", codec, value, s.Totals.Acked, s.Wire.MaxBatchBytes)
+			}
+		}
+	}
+
+	// The script's own batch may fit once it is compressed.
+	own := fmt.Sprintf(flow, "gzip", `value = gen.bytes(1000, compressible = 0.9), batch = "256KiB"`)
+	if s, _ := traffic(t, scripted(t, own+`, rate = 200, duration = "1s"`, plan.Defaults{})); s.Wire.MaxBatchBytes <= 65536 {
+		t.Errorf("the script's batch was limited to %d bytes", s.Wire.MaxBatchBytes)
+	}
+}
+
 func TestMessageLimitsFollowTheRecords(t *testing.T) {
 	t.Parallel()
 	p := scripted(t, `produce("a", value = gen.bytes("2MiB")), produce("small"), process("a", to = "b", group = "g"), rate = 1, duration = "1s"`,
