@@ -93,13 +93,11 @@ func scriptHelp(cmd *cobra.Command, cl commandLine, f *scriptFlags, stdout, stde
 	}
 	fmt.Fprintf(&text, "Usage:\n  %s %s [flags]\n\n", cmd.CommandPath(), path)
 	printParams(&text, path, s.Params)
-	flags := cmd.Flags()
+	var declared []string
 	for _, p := range s.Params {
-		if p.Name == "brokers" {
-			flags.Lookup("brokers").Hidden = true // already listed among the script's parameters
-		}
+		declared = append(declared, p.Name)
 	}
-	fmt.Fprintf(&text, "Flags:\n%s", flags.FlagUsages())
+	text.WriteString(flagsAfterParams(cmd, declared))
 	_, _ = io.WriteString(stdout, columns.Help(text.String(), columns.Of(stdout)))
 	if loadErr != nil {
 		report.Printf(stderr, "\nthis script has errors, so the list may be incomplete: run `loadscript check %s`\n", path)
@@ -185,6 +183,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	opts.Drill.add(flags)
 	part.add(flags)
 	secure.add(flags)
+	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printRunHelp(cmd, stdout) })
 	return cmd
 }
 
