@@ -199,11 +199,6 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if err := repeats.check(cmd.Flags()); err != nil {
 		return err
 	}
-	if opts.Out != "" { // first, so that no failure leaves an earlier run's verdict in place
-		if err := repeats.removeEarlierResults(opts.Out); err != nil {
-			return usagef("results directory %s: %s", opts.Out, describeFileError(err))
-		}
-	}
 	f.use, f.clusterLimit = loading, opts.Prepare
 	l, err := load(cmd.Context(), cmd, path, f, settings, opts.Stderr)
 	if err != nil {

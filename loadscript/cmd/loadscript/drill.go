@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -198,11 +199,16 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 			return nil, err
 		}
 	}
-	log, err := os.OpenFile(filepath.Join(dir, drill.LogFile), os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_TRUNC, 0o600)
+	log, err := os.OpenFile(filepath.Join(dir, drill.LogFile), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	operator.Log = log
+	prepared := o.Prepared
+	o.Prepared = sync.OnceFunc(func() {
+		prepared()
+		_ = log.Truncate(0) // at worst, the output follows that of an earlier run
+	})
 	process := processOf(ctx)
 	if f.application != "" {
 		o.RestartApplication = func(group string) error { return operator.RestartApplication(f.application, group) }

@@ -77,9 +77,6 @@ func TestABInterleaves(t *testing.T) {
 	}
 	var out, errs bytes.Buffer
 	m := &repeatFlags{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
-	if err := m.removeEarlierResults(dir); err != nil {
-		t.Fatal(err)
-	}
 	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out,
 		Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())

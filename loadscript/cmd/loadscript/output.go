@@ -49,11 +49,17 @@ type outputs struct {
 	server      *live.Server
 	pusher      *live.Pusher
 	code        plan.ExitCode
+
+	opts     runOptions
+	note     func(string)
+	begun    bool  // the files have replaced those of an earlier run
+	beginErr error // why they could not
 }
 
-// openOutputs opens the requested outputs before the run, so that errors surface early.
+// openOutputs opens the requested outputs before the run, so that errors surface early. It leaves the files of an
+// earlier run alone: see begin.
 func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, err error) {
-	o := &outputs{}
+	o := &outputs{opts: opts, note: note}
 	var tee report.Tee
 	defer func() {
 		if err != nil {
@@ -61,9 +67,10 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 		}
 	}()
 	if opts.Out != "" {
-		if o.files, err = report.NewRecorder(opts.Out, p); err != nil {
+		if err := report.PrepareDir(opts.Out); err != nil {
 			return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
 		}
+		o.files = report.NewRecorder(p)
 		tee = append(tee, o.files)
 		o.checkpoints = report.NewCheckpointer(opts.Out, func(err error) {
 			note("cannot save the partial results: " + describeFileError(err) + "; the run continues")
@@ -99,6 +106,27 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 	return o, nil
 }
 
+// begin replaces the results of an earlier run with this run's files. It is called once the run can no longer be refused,
+// and does nothing after that. An error fails the run when it ends, like any other error of these files.
+func (o *outputs) begin() {
+	if o.begun {
+		return
+	}
+	o.begun = true
+	if o.opts.RemoveEarlier != nil {
+		o.beginErr = o.opts.RemoveEarlier()
+	}
+	if o.files != nil {
+		o.beginErr = errors.Join(o.beginErr, o.files.Open(o.opts.Out))
+	}
+	if o.partial != nil {
+		o.beginErr = errors.Join(o.beginErr, o.partial.keep())
+	}
+	if o.beginErr != nil {
+		o.note("cannot write the results: " + describeFileError(o.beginErr) + "; the run continues")
+	}
+}
+
 // close closes all outputs and reports their errors. An incomplete file fails the run; undelivered metrics do not,
 // since the report has them. It is idempotent.
 func (o *outputs) close(stderr io.Writer) plan.ExitCode {
@@ -126,7 +154,7 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 		o.partial = nil
 	}
 	if o.files != nil {
-		if err := o.files.Close(); err != nil {
+		if err := errors.Join(o.beginErr, o.files.Close()); err != nil {
 			report.Printf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
 			o.code = plan.ExitInternal
 		}

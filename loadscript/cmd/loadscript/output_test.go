@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -108,6 +110,41 @@ func TestBadOutputsFailBeforeTheRun(t *testing.T) {
 		if code := runPlan(t.Context(), tinyPlan(), opts); code != plan.ExitConfig || !strings.Contains(errs.String(), want) {
 			t.Errorf("exit code %d, want 104 and %q: %s", code, want, errs.String())
 		}
+	}
+}
+
+func TestOnlyARunThatIsNotRefusedReplacesEarlierResults(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	files := func() map[string]string {
+		found := map[string]string{}
+		paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+		for _, path := range paths {
+			text, _ := os.ReadFile(path)
+			found[filepath.Base(path)] = string(text)
+		}
+		return found
+	}
+	var out bytes.Buffer
+	opts := runOptions{Brokers: fakeCluster(t), Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &out}
+	if code := runPlan(t.Context(), tinyPlan(), opts); code != plan.ExitPass {
+		t.Fatalf("exit code %d\n%s", code, &out)
+	}
+	earlier := files()
+
+	// Only the cluster can tell that the topic lacks this partition.
+	misfit := tinyPlan()
+	flow := &misfit.Scenarios[0].Produce[0]
+	flow.Pinned, flow.Partition = true, 7
+	if code := runPlan(t.Context(), misfit, opts); code != plan.ExitConfig || !maps.Equal(files(), earlier) {
+		t.Errorf("a refused run changed the results, or has exit code %d\n%s", code, &out)
+	}
+
+	opts.Unreachable = errors.New("no answer")
+	code := runPlan(t.Context(), tinyPlan(), opts)
+	res, err := report.ReadResults(dir)
+	if code != plan.ExitUnreachable || err != nil || res.Verdict.Pass || files()[report.SeriesFile] == earlier[report.SeriesFile] {
+		t.Errorf("a failed run kept the earlier results: exit code %d, %v", code, err)
 	}
 }
 

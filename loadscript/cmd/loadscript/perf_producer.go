@@ -81,11 +81,6 @@ func (f *producerPerf) run(cmd *cobra.Command, stdout, stderr io.Writer) error {
 	}
 	opts := runOptions{Brokers: config.Brokers, Security: config.Security, Properties: files.outcomes(stderr), Out: f.out,
 		Format: "kafka-perf", Stdout: stdout, Stderr: stderr, SkipTopicCheck: f.skipTopicCheck}
-	if f.out != "" {
-		if err := new(repeatFlags).removeEarlierResults(f.out); err != nil {
-			return usagef("results directory %s: %s", f.out, describeFileError(err))
-		}
-	}
 	res, code := measure(cmd.Context(), p, opts)
 	if res != nil {
 		code = plan.Worse(code, f.deliver(res, opts))

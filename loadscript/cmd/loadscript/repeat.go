@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/pflag"
 
@@ -74,6 +75,7 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 	code, root := plan.ExitPass, opts.Out
 	one := opts
 	one.Brief = true
+	one.RemoveEarlier = sync.OnceValue(func() error { return m.removeEarlierResults(root) })
 	if opts.Format != "text" {
 		one.Stdout = opts.Stderr // stdout is for the summary
 	}
@@ -95,7 +97,7 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 			fmt.Fprintf(one.Stdout, "run %d of %d%s", i*len(sides)+j+1, m.repeat*len(sides), end)
 			c := runPlan(ctx, p, one)
 			code = plan.Worse(code, c)
-			if _, err := os.Stat(filepath.Join(one.Out, "results.json")); err != nil {
+			if refusal(c) || !exists(filepath.Join(one.Out, report.ResultsFile)) {
 				return code // the run did not start, and neither would the next
 			}
 			done++
@@ -115,13 +117,10 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) pl
 	return code
 }
 
-// removeEarlierResults removes the results that this run is about to replace in root.
+// removeEarlierResults removes the results that the repeated runs are about to replace in root.
 func (m *repeatFlags) removeEarlierResults(root string) error {
-	if st, err := os.Stat(root); err != nil || !st.IsDir() {
-		return nil // there are none, or the run reports the error
-	}
 	errs := []error{report.RemoveResults(root)}
-	if m.enabled() && len(m.sides) == 0 {
+	if len(m.sides) == 0 {
 		errs = append(errs, removeEarlierRuns(root))
 	}
 	for _, s := range m.sides {

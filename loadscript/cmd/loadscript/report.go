@@ -37,7 +37,7 @@ last checkpoint, and is marked as partial. The exit code reflects this command, 
 				if err != nil {
 					return usagef("%s", strings.TrimPrefix(err.Error(), "report: "))
 				}
-				if err := report.WriteFiles(dir, res); err != nil {
+				if err := report.WriteDerivedFiles(dir, res); err != nil {
 					return &exit{code: plan.ExitInternal, msg: describeFileError(err)}
 				}
 				if quiet {

@@ -48,6 +48,9 @@ type runOptions struct {
 	Stdout     io.Writer
 	Stderr     io.Writer
 
+	// RemoveEarlier removes earlier results from other directories than Out, when those in Out are replaced. It may be nil.
+	RemoveEarlier func() error
+
 	RegistryFlags   registryFlags
 	RegisterSchemas bool
 	// The remaining fields are as in drive.Options.
@@ -86,12 +89,6 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		report.Printf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
 		return nil, plan.ExitConfig
 	}
-	if opts.Out != "" {
-		if err := os.MkdirAll(opts.Out, 0o755); err != nil {
-			report.Printf(opts.Stderr, "loadscript: results directory: %v\n", err)
-			return nil, plan.ExitConfig
-		}
-	}
 	progress := report.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
 	options := drive.Options{
 		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare, SkipTopicCheck: opts.SkipTopicCheck,
@@ -115,7 +112,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	if out.partial != nil {
 		options.Segment.Partial = out.partial
 	}
-	options.Sink = out.sink
+	options.Sink, options.Prepared = out.sink, out.begin
 	preflight := checks.Quick(ctx) // before the cluster adds its own load
 	var c *cluster.Cluster
 	if len(opts.Brokers) == 0 {
@@ -126,10 +123,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 				return nil, plan.ExitSignal
 			}
 			report.Printf(opts.Stderr, "loadscript: %v\n", err)
-			switch {
-			case isConfigError(err):
+			if isConfigError(err) {
 				return nil, plan.ExitConfig
 			}
+			out.begin() // an earlier verdict must not stand for a run that failed
 			return nil, plan.ExitUnreachable
 		}
 		defer c.Stop()
@@ -149,7 +146,9 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		options.Checkpoint = func(res *report.Results) {
 			out.metrics.SetResults(res)
 			describe(res)
-			out.checkpoints.Save(res)
+			if out.begun {
+				out.checkpoints.Save(res)
+			}
 			opts.LiveReport.Publish(res)
 		}
 		options.FrequentCheckpoints = opts.LiveReport != nil
@@ -176,6 +175,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 			progress.Note("the broker did not exit within 10 s of SIGTERM and was killed")
 		}
 	}
+	res.Refused = !out.begun && refusal(plan.ExitCode(res.Verdict.ExitCode))
+	if !res.Refused {
+		out.begin()
+	}
 	describe(res)
 	res.WarnOfBusyMachine()
 	out.metrics.SetResults(res)
@@ -185,6 +188,9 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	return res, plan.ExitPass
 }
+
+// refusal reports whether an exit code means that the script or the flags are wrong, rather than that the run failed.
+func refusal(code plan.ExitCode) bool { return code == plan.ExitConfig || code == plan.ExitScript }
 
 // runSeed draws the seed of one run's records. The segments of a distributed run derive the same one from its ID.
 func (o *runOptions) runSeed() uint64 {
@@ -237,7 +243,11 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 
 // writeFiles writes the result files to dir. If that fails, it fails the verdict and falls back to a temporary
 // directory, because the run may have taken hours. It returns the directory used, or "" if both failed, and any error.
+// A refused run writes nothing over earlier results.
 func writeFiles(dir string, res *report.Results) (string, error) {
+	if res.Refused && exists(filepath.Join(dir, report.ResultsFile)) {
+		return "", nil
+	}
 	err := report.WriteFiles(dir, res)
 	if err == nil {
 		return dir, nil

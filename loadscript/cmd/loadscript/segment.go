@@ -77,14 +77,14 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 	return g, runID, nil
 }
 
-// partialWriter writes partialFile. close returns any write error.
+// partialWriter writes partialFile, under a temporary name until keep. close returns any write error.
 type partialWriter struct {
 	file *os.File
 	zip  *gzip.Writer
 }
 
 func createPartial(dir string) (*partialWriter, error) {
-	f, err := os.Create(filepath.Join(dir, partialFile))
+	f, err := os.CreateTemp(dir, "."+partialFile+"-")
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,15 @@ func createPartial(dir string) (*partialWriter, error) {
 
 func (p *partialWriter) Write(b []byte) (int, error) { return p.zip.Write(b) }
 
-func (p *partialWriter) close() error { return errors.Join(p.zip.Close(), p.file.Close()) }
+// keep replaces the file of an earlier run.
+func (p *partialWriter) keep() error {
+	return errors.Join(p.file.Chmod(0o644), os.Rename(p.file.Name(), filepath.Join(filepath.Dir(p.file.Name()), partialFile)))
+}
+
+func (p *partialWriter) close() error {
+	_ = os.Remove(p.file.Name()) // gone after keep
+	return errors.Join(p.zip.Close(), p.file.Close())
+}
 
 const mergeLong = `Combines the results of a distributed run's segments and evaluates them as one run. Counts, histograms and
 verification data are merged, so percentiles, thresholds and invariants cover the whole run. Copy the results
@@ -157,10 +165,17 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		}
 		partials = append(partials, p)
 	}
-	if err := os.MkdirAll(opts.Out, 0o755); err != nil {
-		return fail(plan.ExitConfig, "results directory: %v", err)
+
+	// Merge finds an unfinished segment only at its end, so the files are recorded apart from the earlier results.
+	var staged string
+	files, err := report.NewRecorder(partials[0].Plan()), report.PrepareDir(opts.Out)
+	if err == nil {
+		staged, err = os.MkdirTemp(opts.Out, ".merge-")
 	}
-	files, err := report.NewRecorder(opts.Out, partials[0].Plan())
+	if err == nil {
+		defer os.RemoveAll(staged)
+		err = files.Open(staged)
+	}
 	if err != nil {
 		return fail(plan.ExitConfig, "results directory %s: %s", opts.Out, describeFileError(err))
 	}
@@ -170,6 +185,9 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 	}
 	if err != nil {
 		return fail(plan.ExitConfig, "%v", err)
+	}
+	if err := report.MoveRecording(staged, opts.Out); err != nil {
+		return fail(plan.ExitInternal, "results directory %s: %s", opts.Out, describeFileError(err))
 	}
 	res.Version = programVersion()
 	return deliver(res, opts)

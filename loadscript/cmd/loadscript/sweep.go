@@ -67,11 +67,6 @@ func newSweep(stdout, stderr io.Writer) *cobra.Command {
 }
 
 func (f *sweepFlags) run(cmd *cobra.Command, cl commandLine, common *variantFlags, stdout, stderr io.Writer) error {
-	if f.out != "" && !f.dryRun { // first, so that no failure leaves an earlier verdict in place
-		if err := sweep.RemoveResults(f.out); err != nil {
-			return usagef("results directory %s: %s", f.out, describeFileError(err))
-		}
-	}
 	opts, err := f.options()
 	if err != nil {
 		return err

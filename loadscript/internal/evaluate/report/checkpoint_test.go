@@ -16,7 +16,8 @@ func TestKilledRunLeavesPartialResults(t *testing.T) {
 	if err := WriteFiles(dir, sample("yesterday", 1, 10)); err != nil {
 		t.Fatal(err)
 	}
-	rec, err := NewRecorder(dir, recordedPlan())
+	rec := NewRecorder(recordedPlan())
+	err := rec.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,19 +24,27 @@ const (
 	PageFile    = "report.html"
 )
 
-// WriteFiles atomically writes results.json and each derived file into dir, creating it if needed. It keeps a
-// Recorder's series.csv and events.jsonl, because they hold every second and the results may be downsampled. Partial
-// results have no bench.txt, because benchstat would take it for a whole run.
+// WriteFiles atomically writes results.json and each derived file into dir, creating it if needed.
 func WriteFiles(dir string, r *Results) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
+	if err := writeFile(filepath.Join(dir, ResultsFile), r, WriteJSON); err != nil {
+		return err
+	}
+	return WriteDerivedFiles(dir, r)
+}
+
+// WriteDerivedFiles atomically writes each file that follows from results.json. It keeps a Recorder's series.csv and
+// events.jsonl, because they hold every second and the results may be downsampled. Partial results have no bench.txt,
+// because benchstat would take it for a whole run.
+func WriteDerivedFiles(dir string, r *Results) error {
 	for _, f := range []struct {
 		name     string
 		write    func(io.Writer, *Results) error
 		recorded bool // keep an existing file
 	}{
-		{ResultsFile, WriteJSON, false}, {SeriesFile, WriteCSV, true}, {EventsFile, WriteEvents, true},
+		{SeriesFile, WriteCSV, true}, {EventsFile, WriteEvents, true},
 		{BenchFile, WriteBench, false}, {JUnitFile, WriteJUnit, false}, {PageFile, WritePage, false},
 	} {
 		path := filepath.Join(dir, f.name)

@@ -32,6 +32,7 @@ type Results struct {
 	Cluster     Cluster            `json:"cluster"`
 	Interrupted bool               `json:"interrupted"`
 	Partial     bool               `json:"partial,omitempty"` // a checkpoint of a run that was killed or is still running
+	Refused     bool               `json:"-"`                 // the script does not fit the cluster, so the load never began
 	Scenarios   []Scenario         `json:"scenarios"`
 	Verdict     Verdict            `json:"verdict"`
 

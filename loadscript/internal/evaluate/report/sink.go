@@ -52,24 +52,39 @@ type recording struct {
 	every   time.Duration
 }
 
-// NewRecorder creates or truncates the files in dir, which must exist. It first removes the results of an earlier run.
-func NewRecorder(dir string, p *plan.Plan) (*Recorder, error) {
+// NewRecorder returns a recorder that writes nothing until Open.
+func NewRecorder(p *plan.Plan) *Recorder {
+	return &Recorder{plan: p, running: map[string]*recording{}}
+}
+
+// Open creates or truncates the files in dir, which must exist. It first removes the results of an earlier run.
+func (r *Recorder) Open(dir string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if err := RemoveResults(dir); err != nil {
-		return nil, err
+		return err
 	}
-	r := &Recorder{plan: p, running: map[string]*recording{}}
 	for _, f := range []struct {
 		name string
 		to   **appender
 	}{{SeriesFile, &r.series}, {LatencyFile, &r.hlog}, {EventsFile, &r.events}} {
 		a, err := newAppender(filepath.Join(dir, f.name))
 		if err != nil {
-			return nil, errors.Join(err, r.Close())
+			return err
 		}
 		*f.to = a
 	}
 	r.series.do(func(w io.Writer) error { return writeCSVRow(w, csvHead) })
-	return r, nil
+	return nil
+}
+
+// MoveRecording replaces the results in dir with the files that a closed Recorder wrote in from.
+func MoveRecording(from, dir string) error {
+	err := RemoveResults(dir)
+	for _, name := range []string{SeriesFile, LatencyFile, EventsFile} {
+		err = errors.Join(err, os.Rename(filepath.Join(from, name), filepath.Join(dir, name)))
+	}
+	return err
 }
 
 // Begin starts a scenario.
@@ -230,9 +245,9 @@ func newAppender(path string) (*appender, error) {
 	return &appender{f: f, w: bufio.NewWriterSize(f, 64<<10)}, nil
 }
 
-// do calls write and flushes the buffer to the operating system.
+// do calls write and flushes the buffer to the operating system. A nil appender discards the output.
 func (a *appender) do(write func(io.Writer) error) {
-	if a.err != nil {
+	if a == nil || a.err != nil {
 		return
 	}
 	if a.err = write(a.w); a.err == nil {

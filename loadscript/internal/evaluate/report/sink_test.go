@@ -50,7 +50,8 @@ func lines(t *testing.T, path string) []string {
 
 func TestRecorderKeepsWhatWasMeasuredSoFar(t *testing.T) {
 	dir := t.TempDir()
-	rec, err := NewRecorder(dir, recordedPlan())
+	rec := NewRecorder(recordedPlan())
+	err := rec.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +106,8 @@ func TestPlannedStages(t *testing.T) {
 
 func TestRecordedSeriesIsNotReplaced(t *testing.T) {
 	dir := t.TempDir()
-	rec, err := NewRecorder(dir, recordedPlan())
+	rec := NewRecorder(recordedPlan())
+	err := rec.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +131,8 @@ func TestRecorderOnAFullDisk(t *testing.T) {
 	if err := os.Symlink("/dev/full", filepath.Join(dir, LatencyFile)); err != nil {
 		t.Fatal(err)
 	}
-	rec, err := NewRecorder(dir, recordedPlan())
+	rec := NewRecorder(recordedPlan())
+	err := rec.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

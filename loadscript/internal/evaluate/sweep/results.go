@@ -3,10 +3,8 @@ package sweep
 import (
 	"bytes"
 	"encoding/csv"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,16 +23,6 @@ const (
 	ChartFile = "sweep.svg"
 	CSVFile   = "sweep.csv"
 )
-
-// RemoveResults removes the files that state the results of an earlier sweep in dir. It keeps the runs.
-func RemoveResults(dir string) error {
-	for _, name := range []string{PageFile, ChartFile, CSVFile} {
-		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
-}
 
 // writeFiles replaces each result file atomically.
 func (s *Sweep) writeFiles() error {

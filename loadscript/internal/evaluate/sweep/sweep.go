@@ -185,7 +185,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 	var cooldown time.Duration
 	s.each(s.lines, func(l *line, rate float64, dir string) bool {
 		full := filepath.Join(s.opts.Dir, dir)
-		if err = errors.Join(err, report.RemoveResults(full)); err != nil || ctx.Err() != nil || pace.Sleep(ctx, cooldown) != nil {
+		if err != nil || ctx.Err() != nil || pace.Sleep(ctx, cooldown) != nil {
 			return false
 		}
 		left, about := s.Estimate(), ""

@@ -29,6 +29,8 @@ type Options struct {
 	Sink       report.Sink           // receives samples and events during the run; may be nil
 	Dead       <-chan struct{}       // closed when the embedded broker exits; may be nil
 	Progress   func(report.Snapshot) // called about once a second, from one goroutine at a time
+	// Prepared is called before the load of each round of scenarios, once none of them can be refused. It may be nil.
+	Prepared func()
 	// Checkpoint receives partial results during the run, from one goroutine at a time. It must not block, and may be nil.
 	Checkpoint func(*report.Results)
 	// FrequentCheckpoints keeps the interval between checkpoints from growing, for a live report.

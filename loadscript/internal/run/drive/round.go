@@ -35,6 +35,9 @@ func (r round) run(ctx context.Context) ([]report.Scenario, error) {
 			return results, scenarioError(s, err)
 		}
 	}
+	if prepared := r[0].opts.Prepared; prepared != nil {
+		prepared()
+	}
 	if err := r.awaitSegments(ctx, results); err != nil {
 		return results, err
 	}
