@@ -9,6 +9,7 @@ Takes 24 hours by default. --duration 10m gives a first impression; trends of ru
 load("@std/limits.star", "no_leaks")
 load("@std/payloads.star", "order_event")
 load("//lib/rates.star", "per_second")
+load("//lib/targets.star", "LATENCY_TARGETS")
 load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("24h"), help = "length of the steady part")
@@ -62,4 +63,5 @@ scenario(
         "consume.lag.max{group=loadscript-ledger} < %d" % max(1000, int(30 * (per_second(rate) or 5000))),
         "errors.rate < 0.01%",
     ] + ([] if brokers else leaks),  # a remote cluster's processes cannot be inspected
+    targets = LATENCY_TARGETS,
 )

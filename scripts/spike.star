@@ -6,6 +6,7 @@ Takes 5 minutes by default, with ten times the load for half a minute, plus the 
 """
 
 load("//lib/rates.star", "scaled")
+load("//lib/targets.star", "LATENCY_TARGETS")
 
 duration = param("duration", dur("5m"), help = "length of the whole run")
 rate = param("rate", "1k/s", help = "baseline rate: records per second, all producers together")
@@ -42,4 +43,5 @@ scenario(
         "e2e.latency.p99 < 2s",
         "errors.rate < 0.1%",
     ],
+    targets = LATENCY_TARGETS,
 )

@@ -6,6 +6,7 @@ Takes 11 minutes by default, plus the drain; --duration 1m holds the peak for on
 """
 
 load("//lib/rates.star", "at_least", "scaled")
+load("//lib/targets.star", "LATENCY_TARGETS")
 load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("10m"), help = "length of the peak; the ramp before it and the baseline after it add a tenth")
@@ -34,4 +35,5 @@ scenario(
         threshold("produce.latency.p50 < 100ms", during = "after"),
         "errors.rate < 0.1%",
     ],
+    targets = LATENCY_TARGETS,
 )

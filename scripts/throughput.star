@@ -6,6 +6,7 @@ Takes 30 minutes by default, plus the drain; --duration 1m shortens it.
 """
 
 load("//lib/rates.star", "at_least")
+load("//lib/targets.star", "LATENCY_TARGETS")
 load("//lib/topics.star", "retention")
 
 duration = param("duration", dur("30m"), help = "length of the run")
@@ -31,4 +32,5 @@ scenario(
         "produce.latency.p99 < 500ms",
         "errors.rate < 0.1%",
     ],
+    targets = LATENCY_TARGETS,
 )

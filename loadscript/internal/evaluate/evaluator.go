@@ -63,6 +63,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 		for _, t := range ev.plan.Thresholds {
 			r.Thresholds = append(r.Thresholds, ev.Threshold(r, t))
 		}
+		r.Targets = ev.targets(r)
 		ev.addImplied(r, ev.outcome.Interrupted)
 		ev.impliedDrain(r)
 		ev.replies(r)

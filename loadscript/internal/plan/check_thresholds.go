@@ -18,6 +18,9 @@ func (c *thresholdChecker) scenario() {
 	for i := range c.s.Thresholds {
 		c.threshold(&c.s.Thresholds[i])
 	}
+	for i := range c.s.Targets {
+		c.threshold(&c.s.Targets[i])
+	}
 	for _, t := range c.s.Trends {
 		c.sampled(t.Pos, t.Metric, t.Stat)
 	}

@@ -63,7 +63,7 @@ func (t Target) describe() string {
 	return t.Kind
 }
 
-// criteria returns one line per threshold and trend.
+// criteria returns one line per threshold, trend and target.
 func (s *Scenario) criteria() []string {
 	var lines []string
 	for _, t := range s.SLO() {
@@ -87,6 +87,13 @@ func (s *Scenario) criteria() []string {
 	}
 	for _, t := range s.Trends {
 		lines = append(lines, t.Expr)
+	}
+	for _, t := range s.Targets {
+		line := t.Expr
+		if t.During != "" {
+			line += ", during stage " + t.During
+		}
+		lines = append(lines, line+", a target that is only reported")
 	}
 	return lines
 }

@@ -70,6 +70,8 @@ type Scenario struct {
 	RunSeed   uint64 `json:"run_seed,omitempty"`
 	// Stream tells the records of a script's scenarios apart: see RecordSeed.
 	Stream int `json:"stream,omitempty"`
+	// Targets are limits on latency that the summary reports as met or missed. They never affect the exit code.
+	Targets []Threshold `json:"targets,omitempty"`
 	// CorrectnessOnly makes missed latency and throughput a warning, and any rejected record a failure.
 	CorrectnessOnly bool `json:"correctness_only,omitempty"`
 	// MoreReplies holds the replies(…) flows after the first, which result files store as an object. See AllReplies.

@@ -44,7 +44,7 @@ func (s *Scenario) Checks() []Check {
 		c := Check{Kind: "threshold", Name: s.ThresholdName(i), Status: Passed, Measured: t.Shown, Detail: t.Detail, Examples: t.Examples}
 		switch {
 		case t.Failed():
-			c.fail(plan.ExitThreshold, "threshold failed: %s: %s", t.Label(), t.Shown)
+			c.fail(plan.ExitThreshold, "threshold failed: %s: %s", c.Name, t.Shown)
 		case t.Skipped:
 			c.Status = Skipped
 		case t.Warn || t.Weak:

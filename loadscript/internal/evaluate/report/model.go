@@ -149,6 +149,7 @@ type Scenario struct {
 	ShareGroups []ledger.ShareVerdict `json:"share_groups,omitempty"` // with share_consume(…)
 	Invariants  []Invariant           `json:"invariants"`
 	Thresholds  []Threshold           `json:"thresholds"`
+	Targets     []Threshold           `json:"targets,omitempty"` // only reported; Skipped if not measured
 	Validity    Validity              `json:"validity"`
 	Series      []Second              `json:"series"`
 	ExitCode    int                   `json:"exit_code"`

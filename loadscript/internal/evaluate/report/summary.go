@@ -28,9 +28,11 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 	t.wrap(word, strings.TrimLeft(strings.TrimPrefix(r.Verdict.Meaning, "passed"), ": "))
 	for _, reason := range r.Verdict.Reasons {
 		t.wrap("    - ", reason)
+		t.details(r, reason)
 	}
 	for _, warning := range r.Verdict.Warnings {
 		t.wrap(t.paint.warn("warn")+"  ", warning)
+		t.details(r, warning)
 	}
 	for _, bottleneck := range r.Bottlenecks() {
 		t.wrap(t.paint.bold("why")+"   ", bottleneck)
@@ -43,11 +45,14 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 	for i := range r.Scenarios {
 		s := &r.Scenarios[i]
 		if !sizes {
-			t.scenario(s, r.Verdict.Reasons)
+			t.scenario(r, s)
 			continue
 		}
-		t.failedChecks(s, s.Name+": ", r.Verdict.Reasons)
-		t.warnings(s, s.Name+": ")
+		t.failedChecks(r, s, s.Name+": ")
+		t.warnings(r, s, s.Name+": ")
+		if len(s.Targets) > 0 {
+			t.targets(s, s.Name+": ")
+		}
 	}
 	t.blank()
 	if len(r.Scenarios) > 1 {
@@ -63,7 +68,11 @@ func summaryText(r *Results, files []string, width int, color bool) string {
 		t.b.WriteString(f + "\n") // not wrapped, so that the path can be copied
 	}
 	t.blank()
-	t.wrap(word, fmt.Sprintf("exit code %d: %s", r.Verdict.ExitCode, r.tally()))
+	last := fmt.Sprintf("exit code %d: %s", r.Verdict.ExitCode, r.tally())
+	if targets := r.targetTally(); targets != "" {
+		last += "; " + targets
+	}
+	t.wrap(word, last)
 	if sizes {
 		t.wrap("", t.paint.bold(r.supportedSize()))
 	}
@@ -97,8 +106,8 @@ func FailedPreflight(r *Results) string {
 // shownFlows is how many flows the terminal lists: a scenario may have thousands.
 const shownFlows = 20
 
-// scenario prints one scenario. reasons are the failures that the summary has already listed.
-func (t *textWriter) scenario(s *Scenario, reasons []string) {
+// scenario prints one scenario.
+func (t *textWriter) scenario(r *Results, s *Scenario) {
 	defer t.blank()
 	t.wrap("", t.paint.bold("scenario "+s.Name))
 	for _, f := range s.Flows[:min(len(s.Flows), shownFlows)] {
@@ -123,7 +132,7 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 	default:
 		t.wrap("  ", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
 	}
-	t.failedChecks(s, "", reasons)
+	t.failedChecks(r, s, "")
 	t.blank()
 	t.recoveries(s)
 	t.probes(s)
@@ -131,13 +140,14 @@ func (t *textWriter) scenario(s *Scenario, reasons []string) {
 	if !s.consumerOnly() || s.Config.MeasuresByTimestamp() {
 		t.latencies(s)
 	}
+	t.targets(s, "")
 	if !s.consumerOnly() {
 		t.stages(s)
 		t.parts(topicTable(s))
 	}
 	t.parts(consumerTable(s))
 	t.breakdown(s)
-	t.warnings(s, "")
+	t.warnings(r, s, "")
 	t.passedChecks(s)
 }
 
@@ -468,6 +478,9 @@ func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 	}
 	for _, warning := range r.Verdict.Warnings {
 		fmt.Fprintf(&b, "\n  warning: %s", warning)
+	}
+	if targets := r.targetTally(); targets != "" {
+		fmt.Fprintf(&b, "\n  %s", targets)
 	}
 	for _, bottleneck := range r.Bottlenecks() {
 		fmt.Fprintf(&b, "\n  %s", bottleneck)

@@ -27,23 +27,51 @@ func (t *textWriter) check(mark, prefix string, c Check) {
 	}
 }
 
-// failedChecks prints the failed checks about which there is more to say than the verdict's reasons do.
-func (t *textWriter) failedChecks(s *Scenario, prefix string, reasons []string) {
+// verdictLine returns the reason or warning with which the verdict states a check of s, or "" if it has none. Results that
+// were saved by earlier releases can lack one.
+func (r *Results) verdictLine(s *Scenario, c Check) string {
+	for _, line := range []string{s.Name + ": " + c.Message, c.Message} {
+		if slices.Contains(r.Verdict.Reasons, line) || slices.Contains(r.Verdict.Warnings, line) {
+			return line
+		}
+	}
+	return ""
+}
+
+// details prints, below a line of the verdict, what its checks have to add. The scenarios then omit those checks.
+func (t *textWriter) details(r *Results, line string) {
+	said := line
+	for i := range r.Scenarios {
+		for _, c := range r.Scenarios[i].Checks() {
+			if r.verdictLine(&r.Scenarios[i], c) != line {
+				continue
+			}
+			if !strings.Contains(said, c.Detail) {
+				t.wrap("      ", c.Detail)
+				said += "\n" + c.Detail
+			}
+			for _, e := range c.Examples {
+				t.wrap("        - ", e)
+			}
+		}
+	}
+}
+
+// failedChecks prints the failed checks that the verdict does not state.
+func (t *textWriter) failedChecks(r *Results, s *Scenario, prefix string) {
 	for _, c := range s.Checks() {
-		listed := slices.ContainsFunc(reasons, func(reason string) bool {
-			return strings.Contains(reason, c.Name) && strings.Contains(reason, c.Detail)
-		})
-		if c.Status == Failed && (!listed || len(c.Examples) > 0) {
+		if c.Status == Failed && r.verdictLine(s, c) == "" {
 			t.check(t.mark(false), prefix, c)
 		}
 	}
 }
 
-// warnings prints the checks that neither failed nor clearly passed, and the notes.
-func (t *textWriter) warnings(s *Scenario, prefix string) {
+// warnings prints the checks that neither failed nor clearly passed, unless the verdict states them, and then the notes.
+func (t *textWriter) warnings(r *Results, s *Scenario, prefix string) {
 	warn := t.paint.warn("warn")
 	for _, c := range s.Checks() {
 		switch {
+		case r.verdictLine(s, c) != "":
 		case c.Kind == "warning":
 			t.wrap("  "+warn+"  ", prefix+c.Measured)
 		case c.Status == Warned:

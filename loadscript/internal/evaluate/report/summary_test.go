@@ -140,3 +140,25 @@ func TestLastLineCountsAWeakThreshold(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestSummaryNamesEachMissAndWarningOnce(t *testing.T) {
+	for _, prefix := range []string{"", "first: "} {
+		r := passingRun()
+		s := &r.Scenarios[0]
+		s.Name = "first"
+		s.Thresholds = []Threshold{
+			{Expr: "reply.wrong <= 0", Shown: "8", Detail: "implied by expect", Examples: []string{"the reply to 17"}},
+			{Expr: "e2e.latency.p99 < 5ms", Shown: "31.0 ms", Warn: true},
+		}
+		s.Warnings = []Warning{{Kind: Slow, Check: "e2e.latency.p99 < 5ms", Text: "missed e2e.latency.p99 < 5ms: 31.0 ms"},
+			{Kind: NotSustained, Check: "load sustained", Text: "the load was not sustained"}}
+		r.Verdict.Fail(plan.ExitThreshold, prefix+"threshold failed: reply.wrong <= 0: 8")
+		r.Verdict.Warnings = []string{prefix + s.Warnings[0].Text, prefix + s.Warnings[1].Text}
+		got := summaryText(r, nil, 0, false)
+		for _, once := range []string{"reply.wrong", "implied by expect", "the reply to 17", "p99 < 5ms", "was not sustained"} {
+			if n := strings.Count(got, once); n != 1 {
+				t.Errorf("%q appears %d times in\n%s", once, n, got)
+			}
+		}
+	}
+}

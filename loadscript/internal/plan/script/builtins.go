@@ -59,6 +59,9 @@ var scenarioTables = []*Builtin{
 				Doc: `invariants to verify; "auto": no_loss() with acks = "all", no_duplicates() and in_order() with idempotent producers, exactly_once() with process(…), all_finished() and no_redelivery_after_ack() with share_consume(…), in_key_order() with its order = "key", read_committed() with transactions and a read_committed consumer, and always no_corruption(); []: none`},
 			{Name: "thresholds", Type: typeLimits, SkipBadItems: true, Default: starlark.NewList(nil),
 				Doc: "pass/fail criteria: strings, threshold(…), trend(…); see `loadscript doc thresholds`"},
+			{Name: "targets", Type: typeLimits, SkipBadItems: true, Default: starlark.NewList(nil), Since: "0.10",
+				Doc:     "limits on latency that the summary reports as met or missed; unlike thresholds, they never change the exit code",
+				Example: `["e2e.latency.p99 < 50ms"]`},
 			{Name: "seed", Type: optional(typeCount), Default: starlark.None, Example: "7",
 				Doc: "seed for keys, values and Poisson arrivals; each scenario gets its own random values, unless two name the same seed; --seed overrides it; " +
 					"None: new keys and values in each run, and the arrivals and faults of seed 1"},

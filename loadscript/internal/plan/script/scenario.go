@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -54,6 +55,7 @@ func buildScenario(c *call) (any, error) {
 	addReplies(c, &s)
 	addInvariants(c, &s)
 	addThresholds(c, &s)
+	addTargets(c, &s)
 	labelWatchedGroup(&s)
 	addFaults(c, &s)
 	if len(c.problems) == 0 && !c.broken {
@@ -281,6 +283,24 @@ func addThresholds(c *call, s *plan.Scenario) {
 			return
 		}
 		s.Thresholds = append(s.Thresholds, t)
+	}
+}
+
+// addTargets accepts only what the run can evaluate from its histograms, without tracking anything more.
+func addTargets(c *call, s *plan.Scenario) {
+	for _, l := range arg[[]limit](c, "targets") {
+		tracked := l.trend != nil || l.Group != "" || l.Topic != "" || l.window > 0 || l.outsideFaults || l.abort
+		if tracked || !strings.HasSuffix(l.Metric, ".latency") {
+			c.reject("targets", "a target limits a latency over the whole run or one stage, without labels: put other limits in thresholds",
+				"", `targets = ["e2e.latency.p99 < 50ms"]`)
+			return
+		}
+		if l.pos.Line == 0 {
+			l.pos = c.argPos("targets", l.item)
+		}
+		if t, ok := thresholdOf(c, s, l, "targets"); ok {
+			s.Targets = append(s.Targets, t)
+		}
 	}
 }
 

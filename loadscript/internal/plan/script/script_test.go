@@ -456,3 +456,15 @@ func FuzzScript(f *testing.F) {
 		}
 	})
 }
+
+func TestTargetsAreLatenciesThatTheScenarioMeasures(t *testing.T) {
+	for target, want := range map[string]string{
+		`"errors.rate < 1%"`: "put other limits in thresholds", `threshold("produce.latency.p99 < 1s", window = "1s")`: "whole run or one stage",
+		`trend("produce.latency.p99", slope = "< 2%/h")`: "whole run or one stage", `"e2e.latency.p50 < 5ms"`: "needs a consumer",
+	} {
+		source := `scenario("s", produce("t"), rate = 5, duration = "5s", targets = [` + target + `])`
+		if _, err := Load(t.Context(), Options{Path: "x.star", Source: []byte(source)}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", target, err, want)
+		}
+	}
+}
