@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -252,13 +253,18 @@ func outcome(r *Row, p, margin float64) Outcome {
 
 // Regressed returns the rows that are worse by more than the margin.
 func (c *Comparison) Regressed() (rows []Row) {
-	for _, p := range c.Pairs {
-		for _, r := range p.Rows {
-			if r.Verdict == stats.Worse {
-				rows = append(rows, r)
-			}
-		}
+	for i := range c.Pairs {
+		rows = append(rows, c.Pairs[i].regressions()...)
 	}
+	return rows
+}
+
+// regressions returns the rows that are worse by more than the margin, the largest change first.
+func (p *Pair) regressions() []Row {
+	// A rate that halves ranks like a latency that doubles, and a change from 0 above both.
+	size := func(r Row) float64 { return math.Abs(math.Log(r.B.Median / r.A.Median)) }
+	rows := slices.DeleteFunc(slices.Clone(p.Rows), func(r Row) bool { return r.Verdict != stats.Worse })
+	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(size(b), size(a)) })
 	return rows
 }
 

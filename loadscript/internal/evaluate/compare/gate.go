@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
@@ -19,8 +20,12 @@ func Gate(c *Comparison, groups []Group) (code plan.ExitCode, reasons []string) 
 		code, reasons = plan.Worse(code, c), append(reasons, fmt.Sprintf(format, a...))
 	}
 	regressed := c.Regressed()
-	for _, r := range regressed {
-		fail(plan.ExitThreshold, "significant regression of more than %.6g %%: %s %s", 100*c.of(&r), r.Scenario, r.Metric)
+	for i := range c.Pairs {
+		p := &c.Pairs[i]
+		for _, r := range p.regressions() {
+			fail(plan.ExitThreshold, "significant regression of more than %.6g %%: %s %s went from %s in %s to %s in %s%s", 100*c.of(&r),
+				r.Scenario, r.Metric, r.median(&r.A), p.A, r.median(&r.B), p.B, strings.TrimSuffix(" ("+r.change()+")", " (-)"))
+		}
 	}
 	dirs := map[[2]int64]string{} // of the runs, by start and duration
 	for i := range groups {

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/reportstyle"
 	"github.com/streambus/streambus/internal/stats"
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -23,7 +24,20 @@ var (
 	pageCSS string
 )
 
-var pageTemplate = template.Must(template.New("compare").Parse(pageHTML))
+var pageTemplate = template.Must(template.New("compare").Funcs(template.FuncMap{"spans": splitCommands}).Parse(pageHTML))
+
+// span is a part of a sentence. Code marks a command, which the sentence has in backticks.
+type span struct {
+	Text string
+	Code bool
+}
+
+func splitCommands(sentence string) (list []span) {
+	for i, part := range strings.Split(sentence, "`") {
+		list = append(list, span{part, i%2 == 1})
+	}
+	return list
+}
 
 // comparePage is the template's data. html/template escapes the strings; the style is an embedded asset.
 type comparePage struct {
@@ -38,8 +52,9 @@ type comparePage struct {
 
 type pairView struct {
 	*Pair
-	Improved  []string
-	Scenarios []scenarioView
+	Conclusion string
+	Improved   []string
+	Scenarios  []scenarioView
 }
 
 type scenarioView struct {
@@ -110,6 +125,9 @@ func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 		p := &c.Pairs[i]
 		page.Title += " and " + p.B
 		v := pairView{Pair: p}
+		if n := len(p.regressions()); n > 0 {
+			v.Conclusion = fmt.Sprintf("%s (B) is worse than %s (A) in %s.", p.B, p.A, text.Plural(n, "metric"))
+		}
 		for j := range p.Rows {
 			r := &p.Rows[j]
 			if n := len(v.Scenarios); n == 0 || v.Scenarios[n-1].Name != r.Scenario {
@@ -244,11 +262,11 @@ func (v *curveView) percentileAxis(end float64) scale {
 	right := max(1, math.Ceil(math.Log10(end)))
 	x := func(inverse float64) float64 { return curveLeft + math.Log10(inverse)/right*curveSpan }
 	for n := 0.0; n <= right; n++ {
-		text := "0"
+		label := "0"
 		if n > 0 {
-			text = fmt.Sprintf("%.*f%%", max(0, int(n)-2), 100-math.Pow(10, 2-n))
+			label = fmt.Sprintf("%.*f%%", max(0, int(n)-2), 100-math.Pow(10, 2-n))
 		}
-		v.XTick = append(v.XTick, tick{x(math.Pow(10, n)), text})
+		v.XTick = append(v.XTick, tick{x(math.Pow(10, n)), label})
 	}
 	return x
 }

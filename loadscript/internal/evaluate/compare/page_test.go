@@ -40,3 +40,27 @@ func TestTimelineHasGapsForUnknownValues(t *testing.T) {
 		t.Errorf("path %s, want %s", got, want)
 	}
 }
+
+func TestPageNamesTheWorseSideAndTheLargestChangeFirst(t *testing.T) {
+	g := groups(10, .01, 14, 1)
+	for _, r := range g[1].Runs {
+		r.Scenarios[0].Totals.AckedRate *= .9
+	}
+	header, _, _ := strings.Cut(renderPage(t, g), "</header>")
+	shown, folded, _ := strings.Cut(header, "<details")
+	if !strings.Contains(shown, "out/cand (B) is worse than out/base (A) in 3 metrics") ||
+		!strings.Contains(shown, "produce.latency.p99 went from") || !strings.Contains(folded, "produce.rate went from 5,000/s") {
+		t.Error(header[strings.Index(header, "<header>"):])
+	}
+}
+
+func TestPageExplainsMissingIntervals(t *testing.T) {
+	for _, runs := range []int{1, 2, 10} {
+		page := renderPage(t, groups(runs, .01, 1.2, 1))
+		for _, cryptic := range []string{"unbounded", "0%…0%", "`"} {
+			if strings.Contains(page, cryptic) {
+				t.Errorf("the page of %d runs has %q", runs, cryptic)
+			}
+		}
+	}
+}

@@ -151,8 +151,10 @@ func (r *Row) interval(s *Summary) string {
 	switch {
 	case s.Lo == nil:
 		return "-"
+	case s.Median == 0 && *s.Hi == 0:
+		return "±0"
 	case s.Median == 0:
-		return r.show(*s.Lo) + "…" + r.show(*s.Hi)
+		return "(up to " + r.show(*s.Hi) + ")"
 	}
 	return fmt.Sprintf("±%.1f%%", 100*max(*s.Hi/s.Median-1, 1-*s.Lo/s.Median))
 }
@@ -166,11 +168,13 @@ func (r *Row) change() string {
 
 // estimate returns the change with its confidence interval, if it has one.
 func (r *Row) estimate() string {
-	if r.RatioHi == nil && r.result.Lo == 0 {
+	if !r.hasInterval() {
 		return r.change() + " (no CI)"
 	}
 	return r.result.Interval()
 }
+
+func (r *Row) hasInterval() bool { return r.RatioHi != nil || r.result.Lo != 0 }
 
 // pValue formats a p-value without ever rounding it to 0.
 func pValue(p float64) string {
@@ -182,7 +186,19 @@ func pValue(p float64) string {
 
 // finding describes the verdict with its evidence.
 func (r *Row) finding() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s (%s); %s", r.Verdict, r.result.Interval(), r.caveat()), "; ")
+	text := fmt.Sprintf("%s (%s)", r.Verdict, r.result.Interval())
+	switch {
+	case r.Outcome == Same:
+		return "the same in every run"
+	case r.hasInterval():
+	case r.Outcome == NotInAll:
+		return r.caveat()
+	case slices.Contains(r.A.Values, 0) || slices.Contains(r.B.Values, 0):
+		text = fmt.Sprintf("%s: it is 0 in some runs, so the change has no confidence interval", r.Verdict)
+	default:
+		text = fmt.Sprintf("%s: too few runs for a confidence interval", r.Verdict)
+	}
+	return strings.TrimSuffix(text+"; "+r.caveat(), "; ")
 }
 
 // caveat returns what the interval does not show, or "".
