@@ -63,22 +63,27 @@ func TestLiveReportInBrowser(t *testing.T) {
 		rate   = `[data-plot=rate]`
 	)
 
-	must(page.Resize(1280, 900))
+	must(page.Resize(360, 900))
 	run := start()
 	await("started", header+`.includes("RUNNING")`)
 	await("plotting", header+`.includes("RUNNING") && document.querySelector("`+rate+` canvas") && !`+header+`.includes("results end")`)
 
-	// The reader zooms in, hides a line and scrolls. One script does all that, so that no update intervenes.
+	// The reader zooms in, hides a line, scrolls, and focuses a section. One script does all that, so that no update intervenes.
 	must(page.Eval(`{
 		window.plotOf = () => uPlot.sync("s0").plots.find(u => u.root.closest("`+rate+`"));
 		window.before = plotOf();
 		before.setScale("x", {min: .5, max: 1.5});
 		before.setSeries(1, {show: false});
+		window.tableOf = () => document.querySelector(".scroll:has(.numbers)");
+		window.summaryOf = () => document.querySelector("section summary");
+		tableOf().scrollTo(40, 0);
+		summaryOf().focus();
 		scrollTo(0, 300);
 	}`, nil))
 	must(run.Signal(os.Interrupt))
 	await("finished", header+`.includes("The run was interrupted") && document.title.startsWith("FAIL")`)
 	await("as the reader left it", `plotOf() != before && plotOf().scales.x.max == 1.5 && !plotOf().series[1].show && scrollY == 300`)
+	await("scrolled and focused", `tableOf().scrollLeft == 40 && document.activeElement == summaryOf()`)
 	if errs := page.Errors(); len(errs) > 0 {
 		t.Errorf("errors in the console: %q", errs)
 	}

@@ -491,12 +491,24 @@
   // Identifies a plot or a collapsible section across updates.
   /** @type {(el: HTMLElement) => string} */
   const identity = el => [el.closest(".scenario")?.id, el.dataset.plot, el.dataset.metric, el.dataset.map, el.querySelector("h2, h3")?.textContent].join();
-  // Shows a newer page, and keeps the reader's open sections, zoom, hidden lines, focused plot and scroll position.
+  // Names the elements that can have the focus or scroll sideways, by their section and their position in it.
+  /** @type {() => Map<string, HTMLElement>} */
+  const controls = () => {
+    const named = new Map(), counts = new Map();
+    document.querySelectorAll("a, summary, [tabindex], .scroll").forEach(el => {
+      const parent = el.closest(".plot, section, .scenario, nav, header, main"), place = identity(parent) + el.tagName;
+      counts.set(place, (counts.get(place) ?? 0) + 1);
+      named.set(place + counts.get(place), el);
+    });
+    return named;
+  };
+  // Shows a newer page, and keeps the reader's open sections, zoom, hidden lines, focus and scroll positions.
   /** @type {(html: string) => Promise<void>} */
   const update = async html => {
     const next = new DOMParser().parseFromString(html, "text/html");
     data = await unpack(next);
-    const top = scrollY, focused = document.activeElement.closest(".plot");
+    const top = scrollY;
+    const states = [...controls()].map(([name, el]) => ({name, left: el.scrollLeft, focused: el == document.activeElement}));
     const open = new Map([...document.querySelectorAll("details")].map(el => [identity(el), el.hasAttribute("open")]));
     const before = new Map([...plots].map(([el, u]) => [identity(el), u]));
     plots.forEach(u => u.destroy());
@@ -512,8 +524,12 @@
       const {min, max} = old.scales.x, t = old.data[0];
       if (min > t[0] || max < t[t.length - 1]) u.setScale("x", {min, max});
       old.series.forEach((s, i) => { if (!s.show && u.series[i]?.label == s.label) u.setSeries(i, {show: false}); });
-      if (focused && identity(focused) == identity(el)) el.focus({preventScroll: true});
     });
+    const now = controls();
+    for (const {name, left, focused} of states) {
+      if (left) now.get(name)?.scrollTo(left, 0);
+      if (focused) now.get(name)?.focus({preventScroll: true});
+    }
     scrollTo(scrollX, top);
   };
   const disconnected = () => {
