@@ -262,8 +262,10 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 	if zero := f.run.clocks.ZeroNs.Load(); zero != 0 {
 		f.run.sampler.Advance(time.Duration(nowNs - zero))
 	}
-	f.delivered.Add(1)
-	f.bytes.Add(int64(len(r.Value)))
+	if first || !f.repeats(r, stamp) {
+		f.delivered.Add(1)
+		f.bytes.Add(int64(len(r.Value)))
+	}
 	if f.inspector != nil {
 		f.inspector.inspect(r, r.Offset+base, stamp, nowNs, e2e)
 	}
@@ -273,6 +275,16 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 		f.topic.counters[r.Partition].Delivered(latency)
 	}
 	return stamp
+}
+
+// repeats reports whether a record that was not new to the ledger is a further copy of one of the run's records. Those
+// count in neither the rate nor the total, or an outage would raise the rate. In a share group they are part of the work.
+func (f *consumeFlow) repeats(r *kgo.Record, stamp stamps.Stamp) bool {
+	if f.share != nil || stamp.RunID != f.run.runID {
+		return false
+	}
+	_, condition := stamps.Decode(r.Key, r.Value, kclient.StampHeader(r))
+	return condition == stamps.Intact
 }
 
 // read passes a record to the ledger.

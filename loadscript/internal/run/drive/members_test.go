@@ -239,6 +239,13 @@ func TestDeliveredAgain(t *testing.T) {
 	if v := res.Scenarios[0].Ledger[0].Views[0]; v.Redelivered == 0 || !noted(res, "group billing got", "again") {
 		t.Errorf("%d records were delivered again; notes %q", v.Redelivered, res.Scenarios[0].Notes)
 	}
+	var inRates int64
+	for _, row := range res.Scenarios[0].Series {
+		inRates += row.Delivered
+	}
+	if total := res.Scenarios[0].Totals.Delivered; inRates != total {
+		t.Errorf("the rates count %d records, and the total %d", inRates, total)
+	}
 }
 
 // A broker freeze that is recorded as a fault yields stalls and a recovery time, and thresholds outside faults exclude
