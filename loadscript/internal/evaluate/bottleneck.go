@@ -22,6 +22,7 @@ var causes = []struct {
 	evidence func(*diagnosis) string
 }{
 	{"generator", report.InGenerator, (*diagnosis).saturatedGenerator},
+	{"generator", report.InGenerator, (*diagnosis).lowOffer},
 	{"quota", report.InBroker, (*diagnosis).quota},
 	{"outage", report.InBroker, (*diagnosis).outage},
 	{"rejected", report.InBroker, (*diagnosis).rejectedRecords},
@@ -60,7 +61,13 @@ type diagnosis struct {
 	groups []report.Consumer
 	flows  Consumers
 
-	window              workload.Window
+	// control is the symptom outside the outages, or nil if it was not measured there. despiteOutages says that there were
+	// outages, and that the symptom appears without them too. The measurements then leave them out.
+	control        *control
+	despiteOutages bool
+
+	// missed is the period in which the threshold failed, and window that of the measurements below.
+	missed, window      workload.Window
 	rows                []report.Second
 	brokers, partitions []measure.Total
 }
@@ -79,6 +86,7 @@ func (ev *Evaluator) bottleneck(r *report.Scenario) *report.Bottleneck {
 			continue
 		}
 		d := &diagnosis{ev: ev, result: r, symptom: ev.plan.Thresholds[i]}
+		d.missed = workload.Window{From: time.Duration(t.MissedFromNs), To: time.Duration(t.MissedToNs)}
 		if unitOf(d.symptom.Metric) == plan.UnitDuration {
 			d.delay = time.Duration(t.Value)
 		}
@@ -140,8 +148,16 @@ func (d *diagnosis) selectPeriod() {
 	if t.final {
 		d.window.To = workload.Never
 	}
+	// Nothing that follows the last missed window can have caused a miss.
+	if d.missed.To > 0 && d.missed.To < t.w.To {
+		d.window.To = d.missed.To
+	}
+	d.missed = workload.Window{From: max(d.missed.From, d.window.From), To: d.window.To}
+	d.control = d.ev.monitor.controls.of(d.symptom)
+	d.ruleOutOutages()
+
 	for _, row := range d.result.Series {
-		if d.overlaps(row.TNs-row.WidthNs, row.TNs) {
+		if overlaps(d.window, row.TNs-row.WidthNs, row.TNs) {
 			d.rows = append(d.rows, row)
 		}
 	}
@@ -161,8 +177,8 @@ func (d *diagnosis) counts(c report.Consumer) bool {
 	return slices.ContainsFunc(d.flows, func(f Consumer) bool { return cmp.Or(f.Plan.Group, f.Plan.Topic.Name) == c.Group })
 }
 
-func (d *diagnosis) overlaps(fromNs, toNs int64) bool {
-	return time.Duration(toNs) > d.window.From && time.Duration(fromNs) < d.window.To
+func overlaps(w workload.Window, fromNs, toNs int64) bool {
+	return time.Duration(toNs) > w.From && time.Duration(fromNs) < w.To
 }
 
 // locate decides on which side the records waited, and for how long if the symptom does not say.
@@ -208,11 +224,18 @@ func (d *diagnosis) stat() string {
 
 // latency returns that statistic of a latency metric in the symptom's period.
 func (d *diagnosis) latency(metric string) time.Duration {
+	var out report.Threshold
+	if d.despiteOutages {
+		if g := d.control.latencies[metric]; !g.empty() {
+			latencyStat(&out, g.latencies, d.stat())
+		}
+		return time.Duration(out.Value)
+	}
+
 	of := plan.Threshold{Metric: metric, During: d.symptom.During}
 	if metric != "generator.lag" {
 		of.Topic = d.symptom.Topic
 	}
-	var out report.Threshold
 	lo, hi := d.ev.slots(of)
 	latencyStat(&out, d.ev.distribution(of, lo, hi), d.stat())
 	return time.Duration(out.Value)

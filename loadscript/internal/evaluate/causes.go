@@ -68,31 +68,12 @@ func (d *diagnosis) quota() string {
 		during, longest := q.throttled(d.rows)
 		// A broker imposes either a few long pauses or many short ones.
 		enough := d.explains(longest) || (during > 2*time.Second && d.explains(during))
-		if enough && (q.side == d.side || d.symptom.Metric == "") {
+		if enough && (q.side == d.side || d.symptom.Metric == "") && !d.missedBefore(q.began(d.result.Series)) {
 			return fmt.Sprintf("a quota: the cluster throttled the %s during %s, for up to %s at a time",
 				q.clients, plan.FormatDuration(during), formatTime(longest))
 		}
 	}
 	return ""
-}
-
-// slowingFaults delay requests without stopping them, so they show as a slow broker or cluster instead of an outage.
-var slowingFaults = []string{plan.FaultLatency, plan.FaultPacketLoss, plan.FaultBandwidth, plan.FaultSlowDisk, plan.FaultRebalance}
-
-func (d *diagnosis) outage() string {
-	var worst report.Recovery
-	for _, r := range d.result.Recoveries {
-		kind, _, _ := strings.Cut(r.Fault, " ")
-		inPeriod := d.overlaps(r.BeginNs, max(r.EndNs, r.BeginNs+r.UnavailableNs))
-		if inPeriod && !slices.Contains(slowingFaults, kind) && r.UnavailableNs > worst.UnavailableNs {
-			worst = r
-		}
-	}
-	if d.side != producerSide || d.symptom.OutsideFaults || !d.explains(time.Duration(worst.UnavailableNs)) {
-		return ""
-	}
-	return fmt.Sprintf("an outage: after %s at %s, a partition acknowledged nothing for %s",
-		worst.Fault, humanize.Latency(worst.BeginNs), humanize.Latency(worst.UnavailableNs))
 }
 
 // rejectedRecords names the most frequent error, if rejections are why the run missed its error limit or its rate.
@@ -131,7 +112,7 @@ func (d *diagnosis) rebalance() string {
 			}
 		}
 	}
-	if !d.explains(longest.Took) {
+	if !d.explains(longest.Took) || d.missedBefore(longest.At) {
 		return ""
 	}
 	return fmt.Sprintf("a rebalance of group %s: %s into the run, it left partitions without a consumer for %s",

@@ -30,7 +30,7 @@ const checkpointRows = 600
 func Checkpoint(monitor *Monitor, metrics *measure.Metrics, outcome *Outcome, violations []report.Invariant) report.Scenario {
 	now := max(time.Duration(monitor.Last().TNs).Round(time.Millisecond), time.Millisecond)
 	ev := New(monitor, metrics, outcome)
-	ev.schedule = ev.schedule.Until(now)
+	ev.schedule, ev.running = ev.schedule.Until(now), true
 	all := metrics.Sum(0, metrics.SlotCount(), "")
 	outcome.Counts.Offered, outcome.Counts.Sent, outcome.Counts.Dropped = all.Sent+all.Dropped, all.Sent, all.Dropped
 	outcome.Interrupted = true
@@ -47,6 +47,8 @@ func Checkpoint(monitor *Monitor, metrics *measure.Metrics, outcome *Outcome, vi
 		out := ev.Threshold(&r, t)
 		if !out.Skipped {
 			out.Pass, out.Skipped, out.Detail = false, true, "so far; not evaluated"
+		} else if out.Detail == stoppedEarly {
+			out.Detail = "not measured yet"
 		}
 		r.Thresholds = append(r.Thresholds, out)
 	}

@@ -19,6 +19,7 @@ type Evaluator struct {
 	monitor  *Monitor
 	metrics  *measure.Metrics
 	outcome  *Outcome
+	running  bool // it evaluates a checkpoint
 }
 
 // New returns an evaluator of the samples that monitor has observed. Sampling must have stopped.
@@ -125,6 +126,11 @@ func (ev *Evaluator) measurements(r *report.Scenario) {
 	r.Events, r.Silences = ev.monitor.timeline.Events(), ev.stalls()
 	r.Heat, r.Breakdown, r.Wire = ev.monitor.heat.Result(), ev.metrics.Breakdown.Result(), ev.metrics.Wire.Totals()
 	r.Recoveries = ev.monitor.recoveries.results(r.Silences)
+	for i := range r.Recoveries {
+		if took, _ := r.Recoveries[i].Took(); took < 0 && ev.outcome.Interrupted && !ev.running {
+			r.Recoveries[i].Unknown = stoppedBeforeRecovery
+		}
+	}
 	ev.Totals(r)
 	ev.latencies(r)
 	r.Parts = ev.submetricTotals(r)

@@ -26,6 +26,8 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 		shown := fmt.Sprintf("%s rejected, %s without a response", humanize.Count(t.Failed), humanize.Count(t.Unknown))
 		if errors < t.Failed+t.Unknown {
 			shown = humanize.Count(errors) + " errors that no threshold covers"
+		} else if t.Warmup.Handed > 0 {
+			shown += ", warm-up included"
 		}
 		r.Thresholds = append(r.Thresholds, report.Threshold{
 			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrorRate), Value: rate, Shown: plan.FormatPercent(rate) + ": " + shown,
@@ -33,8 +35,12 @@ func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 		})
 	}
 	if dropped := ev.uncovered("dropped", t.Dropped, func(c measure.Counts) int64 { return c.Dropped }); dropped > 0 {
+		shown := humanize.Count(dropped)
+		if dropped == t.Dropped && t.Warmup.Dropped > 0 {
+			shown += ", warm-up included"
+		}
 		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: impliedNoDrops, Value: float64(dropped), Shown: humanize.Count(dropped),
+			Expr: impliedNoDrops, Value: float64(dropped), Shown: shown,
 			Detail: "implied: a record that could not be sent in time fails the run unless the script sets a limit for its topic and stage",
 		})
 	}

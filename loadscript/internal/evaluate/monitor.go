@@ -40,6 +40,7 @@ type Observations struct {
 	CPU CPULoad
 
 	trackers []*tracker
+	controls controls
 	trends   []*trend
 	heat     measure.Heatmap
 	rows     measure.TimeSeries
@@ -68,7 +69,7 @@ func NewMonitor(schedule *workload.Schedule, timeline *measure.Timeline, limits 
 
 // Rearm restarts the tracking of thresholds and trends with the current stages. Call it after the schedule changes.
 func (m *Monitor) Rearm() {
-	m.trackers, m.trends = nil, nil
+	m.trackers, m.controls, m.trends = nil, newControls(m.schedule), nil
 	for _, t := range m.schedule.Plan.Thresholds {
 		m.trackers = append(m.trackers, newTracker(m.schedule, t))
 	}
@@ -117,6 +118,11 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 				w.setEnd(m.schedule, end)
 			}
 		}
+		for _, c := range m.controls {
+			if c.tracker.final {
+				c.tracker.setEnd(m.schedule, end)
+			}
+		}
 	}
 	if t.GenCPU >= 0 && t.WidthNs >= int64(time.Second)/2 {
 		m.CPU.Seconds++
@@ -125,10 +131,19 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 		}
 	}
 	stoppedEarly := phase != "running" && time.Duration(t.TNs) < m.schedule.Plan.Duration()
+	// While no load is offered, a rate says nothing about the cluster.
+	idle := func(metric string) bool {
+		allSent := phase != "running" && m.schedule.Plan.EndsByCount() && aboutProducers(metric)
+		return (stoppedEarly || allSent) && isThroughput(metric)
+	}
+	for threshold, c := range m.controls {
+		if !idle(threshold.Metric) {
+			c.observe(t, m.recoveries.outage)
+		}
+	}
 	for _, w := range m.trackers {
-		allSent := phase != "running" && m.schedule.Plan.EndsByCount() && aboutProducers(w.plan.Metric)
-		if (stoppedEarly || allSent) && isThroughput(w.plan.Metric) {
-			continue // no load is offered, so the rate says nothing about the cluster
+		if idle(w.plan.Metric) {
+			continue
 		}
 		w.observe(t)
 		onlyWarns := m.schedule.Plan.CorrectnessOnly && plan.MeasuresSpeed(w.plan.Metric)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
 // Recovery time is measured from the per-second rows:
@@ -33,6 +34,9 @@ const (
 // maxAftermath limits how long a healed fault counts as a disturbance, unless the fault itself lasted longer. Without a
 // limit, a cluster that never recovers would be exempt from thresholds outside faults for the rest of the run.
 const maxAftermath = time.Minute
+
+// stoppedBeforeRecovery is the reason for an unknown recovery in an interrupted run.
+const stoppedBeforeRecovery = "the run was stopped before the load had recovered"
 
 // faultTracker tracks the recovery from one fault.
 type faultTracker struct {
@@ -141,6 +145,8 @@ type recoveries struct {
 	// exempts no row from a threshold.
 	scripted bool
 	lagging  []string // the keys of Second.Lags that fall behind by design
+	// outage is the start of the earliest outage from which the last row had not recovered, or workload.Never.
+	outage time.Duration
 }
 
 // observe takes a row and the faults known at its end, and reports whether a fault disturbs the row. A disturbance
@@ -164,11 +170,15 @@ func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (d
 	}
 	var began []report.Event
 	recovering := false
+	rs.outage = workload.Never
 	for _, r := range rs.faults {
 		if r.recovered || r.next != nil || r.event.TNs >= row.TNs {
 			continue
 		}
 		recovering = true
+		if isOutage(r.event.Name) {
+			rs.outage = min(rs.outage, time.Duration(r.event.TNs))
+		}
 		if e := r.event; e.EndNs == 0 || row.TNs-e.EndNs <= max(int64(maxAftermath), e.EndNs-e.TNs) {
 			disturbed = disturbed || !rs.scripted || e.Kind != report.KindIncident
 		}

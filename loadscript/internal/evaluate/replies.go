@@ -60,6 +60,8 @@ func (ev *Evaluator) replies(r *report.Scenario) {
 	all := reply.Sum(got.Slots)
 	r.Replies = &report.Replies{Answered: all.Answered, Missing: all.Missing, Repeated: all.Repeated, Wrong: all.Wrong,
 		Filtered: got.Filtered, Unmatched: got.Unmatched + got.Anonymous, Pending: got.Pending, Received: all.Received}
+	w := reply.Sum(got.Slots[:min(len(got.Slots), 1)])
+	r.Replies.Warmup = report.WarmupReplies{Answered: w.Answered, Missing: w.Missing, Repeated: w.Repeated, Wrong: w.Wrong, Received: w.Received}
 	r.Thresholds = append(r.Thresholds, ev.impliedReplies()...)
 	ev.outcome.Findings = append(ev.outcome.Findings, ev.replyFindings()...)
 
@@ -146,23 +148,26 @@ func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 				return strings.HasPrefix(t.Metric, metric) && (t.During == "" || t.During == stage)
 			})
 		}
-		var n float64
+		imply := func(n float64, during string) {
+			if n > 0 {
+				list = append(list, report.Threshold{
+					Expr: metric + " <= 0", During: during, Value: n, Shown: humanize.Count(int64(n)), Examples: ev.replyExamples(metric),
+					Detail: "implied: every request gets exactly its expected replies unless the script sets a limit",
+				})
+			}
+		}
 		// The script's thresholds exclude the warm-up, so one that tolerates nothing must not hide a failure in it.
 		hidden := ev.toleratesNone(metric) && ev.replyStat(metric, 1, len(ev.plan.Stages)+1) == 0
 		if metric != "reply.missing" && (!limited("") || hidden) {
-			n = ev.replyStat(metric, 0, 1)
+			imply(ev.replyStat(metric, 0, 1), "the probes and the warm-up")
 		}
+		var n float64
 		for i, st := range ev.plan.Stages {
 			if !limited(st.Name) {
 				n += ev.replyStat(metric, i+1, i+2)
 			}
 		}
-		if n > 0 {
-			list = append(list, report.Threshold{
-				Expr: metric + " <= 0", Value: n, Shown: humanize.Count(int64(n)), Examples: ev.replyExamples(metric),
-				Detail: "implied: every request gets exactly its expected replies unless the script sets a limit",
-			})
-		}
+		imply(n, "")
 	}
 	return list
 }
@@ -183,7 +188,7 @@ func (ev *Evaluator) ReplyFailures(r *report.Scenario) (failures []string, defec
 	}
 	overloaded := len(maxrate.Overload(r, ev.plan.Duration())) > 0 || ev.outcome.Replies.Unmatched > 0
 	for _, t := range ev.impliedReplies() {
-		failures = append(failures, fmt.Sprintf("%s does not hold: %s", t.Expr, t.Shown))
+		failures = append(failures, fmt.Sprintf("%s does not hold: %s", t.Label(), t.Shown))
 		defective = defective || !overloaded || !strings.HasPrefix(t.Expr, "reply.missing")
 	}
 	for _, f := range ev.replyFindings() {

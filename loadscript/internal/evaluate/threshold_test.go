@@ -91,7 +91,7 @@ func TestWindows(t *testing.T) {
 		}
 		s.feed(second(end, 1000, acked, 5), 5*time.Millisecond)
 	}
-	if out := s.first(); out.Pass || !out.Weak || !strings.HasPrefix(out.Shown, "3 of 5 windows held, worst none") {
+	if out := s.first(); out.Pass || !out.Weak || !strings.HasPrefix(out.Shown, "3 of 5 windows held, worst not measured, missed between 30s and 50s") {
 		t.Errorf("two silent windows: %+v", out)
 	}
 	s = minute(t, p99)
@@ -112,7 +112,7 @@ func TestWindowsOfRates(t *testing.T) {
 		}
 		s.feed(second(end, 1000, acked, 5), time.Millisecond)
 	}
-	if out := s.first(); out.Pass || out.Shown != "18 of 20 windows held, worst 800/s" {
+	if out := s.first(); out.Pass || out.Shown != "18 of 20 windows held, worst 800/s, missed between 10s and 15s" {
 		t.Errorf("%+v, want two windows at 800/s", out)
 	}
 }

@@ -30,6 +30,16 @@ func (q quota) throttled(rows []report.Second) (during, longest time.Duration) {
 	return max(during.Round(time.Second), time.Second), longest
 }
 
+// began returns the start of the first row in which the clients were throttled.
+func (q quota) began(rows []report.Second) time.Duration {
+	for i := range rows {
+		if q.throttleNs(&rows[i]) > 0 {
+			return time.Duration(rows[i].TNs - rows[i].WidthNs)
+		}
+	}
+	return 0
+}
+
 // throttleNotes says whether brokers throttled the producers or the consumers. Without it, a quota looks like a slow
 // broker.
 func throttleNotes(rows []report.Second) (notes []string) {

@@ -73,7 +73,11 @@ func topicRates(rows []report.Second, w workload.Window, topic string) (acked, b
 func (ev *Evaluator) stalls() (list []report.Silence) {
 	for _, f := range ev.outcome.Topics {
 		for p := range f.Stalls {
-			for _, q := range f.Stalls[p].Stalls() {
+			stalls := f.Stalls[p].Stalls()
+			if ev.running {
+				stalls = append(stalls, f.Stalls[p].Ongoing(ev.schedule.StoppedAt)...)
+			}
+			for _, q := range stalls {
 				q.Topic, q.Partition = f.Name, int32(p)
 				list = append(list, q)
 			}
@@ -158,6 +162,8 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 	all := ev.metrics.Sum(0, ev.metrics.SlotCount(), "")
 	t.Acked, t.Failed, t.Unknown, t.Late, t.Aborted = all.Acked, all.Failed, all.Unknown, all.Late, all.Aborted
 	t.Bytes, t.Unconfirmed, t.ProbeRecords = all.Bytes, all.Unconfirmed, ev.outcome.ProbeRecords
+	warmup := ev.metrics.Sum(0, 1, "")
+	t.Warmup = report.WarmupTotals{Handed: warmup.Sent, Failed: warmup.Failed, Unknown: warmup.Unknown, Dropped: warmup.Dropped}
 	for i := range r.Stages {
 		c := ev.metrics.Sum(i+1, i+2, "")
 		r.Stages[i].Records, r.Stages[i].Errors = c.Acked, c.Failed+c.Unknown

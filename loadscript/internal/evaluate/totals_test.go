@@ -6,6 +6,8 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/measure/reply"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/run/workload"
 )
 
@@ -50,3 +52,32 @@ func TestRateWeighsSecondsAtTheEdges(t *testing.T) {
 }
 
 func ackedInRow(row report.Second) float64 { return float64(row.Acked) }
+
+// A figure has the value of the threshold with its name, whatever happened in the warm-up.
+func TestFiguresEqualThresholds(t *testing.T) {
+	t.Parallel()
+	metrics := []string{"errors.rate", "dropped", "reply.missing", "reply.repeated", "reply.wrong"}
+	ev := minute(t)
+	ev.plan.Replies = &plan.Replies{}
+	ev.outcome.Counts.Sent, ev.outcome.Counts.Dropped = 150, 9
+	for slot, n := range []int64{2, 7} {
+		c := ev.metrics.Counters(ev.metrics.Submetric("orders", ""), slot)
+		c.Sent.Add(50 * int64(slot+1))
+		c.Failed.Add(n)
+		c.Dropped.Add(n)
+	}
+	ev.outcome.Replies.Slots = []reply.Counts{{Missing: 2, Repeated: 2, Wrong: 2}, {Missing: 7, Repeated: 7, Wrong: 7}, {}}
+	r := Describe(ev.schedule, nil)
+	r.Ran, r.Config.Replies = true, ev.plan.Replies
+	ev.Totals(&r)
+	ev.replies(&r)
+	figures := map[string]float64{}
+	for _, f := range r.Figures() {
+		figures[f.Name()] = f.Value
+	}
+	for _, metric := range metrics {
+		if want := ev.Threshold(&r, plan.Threshold{Metric: metric, Op: "<"}).Value; want == 0 || figures[metric] != want {
+			t.Errorf("%s: the figure is %v, and the threshold has %v", metric, figures[metric], want)
+		}
+	}
+}

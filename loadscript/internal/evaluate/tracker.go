@@ -34,7 +34,9 @@ type tracker struct {
 	evaluated int  // windows evaluated
 	passed    int
 	weak      int
-	worst     report.Threshold
+	silent    int               // windows with load, but without a measurement
+	worst     *report.Threshold // of the windows with a measurement; nil before the first
+	missed    workload.Window   // from the start of the first window that failed to the end of the last
 
 	// tail is the last whole window together with the rest of the period, which is too short to be evaluated alone.
 	// That window passes only if it also holds with the tail. It is nil before then, and for counters and rates.
@@ -158,12 +160,14 @@ func (w *tracker) close() {
 	case w.open.empty() && !w.busy: // the window was idle, or a fault covered all of it
 	case w.open.empty(): // there was load, but nothing was measured
 		w.evaluated++
-		out.Value = math.Inf(1)
-		w.keepWorst(out)
+		w.silent++
+		w.miss(w.current)
 	case known:
 		w.evaluated++
 		if holds(out, w.plan) {
 			w.passed++
+		} else {
+			w.miss(w.current)
 		}
 		if out.Weak {
 			w.weak++
@@ -180,9 +184,25 @@ func (w *tracker) close() {
 // keepWorst remembers the window with the worst value.
 func (w *tracker) keepWorst(out report.Threshold) {
 	upper := isUpper(w.plan.Op)
-	if w.evaluated == 1 || upper && out.Value > w.worst.Value || !upper && out.Value < w.worst.Value {
-		w.worst = out
+	if w.worst == nil || (upper && out.Value > w.worst.Value) || (!upper && out.Value < w.worst.Value) {
+		w.worst = &out
 	}
+}
+
+// miss notes that a window failed.
+func (w *tracker) miss(window workload.Window) {
+	if w.missed.To == 0 {
+		w.missed.From = window.From
+	}
+	w.missed.To = window.To
+}
+
+// worstValue returns the worst window's value and its text. That is a window without a measurement only if all others held.
+func (w *tracker) worstValue() (value float64, shown string) {
+	if w.silent > 0 && (w.worst == nil || holds(*w.worst, w.plan)) {
+		return -1, "not measured"
+	}
+	return w.worst.Value, w.format(w.worst.Value)
 }
 
 // required returns the fraction of the windows that must pass.
@@ -198,7 +218,8 @@ func (w *tracker) abortReason() string {
 	if w.plan.Window > 0 {
 		all := float64((w.w.To - w.w.From) / w.plan.Window)
 		if lost := w.evaluated - w.passed; float64(lost) > (1-w.required())*all+1e-9 {
-			return fmt.Sprintf("%d windows did not hold, worst %s", lost, w.format(w.worst.Value))
+			_, worst := w.worstValue()
+			return fmt.Sprintf("%d windows did not hold, worst %s", lost, worst)
 		}
 		return ""
 	}
@@ -252,6 +273,7 @@ func (w *tracker) withTail() *tracker {
 		c.passed--
 	}
 	c.keepWorst(out)
+	c.miss(workload.Window{From: w.current.From - w.plan.Window, To: w.w.To})
 	return &c
 }
 
@@ -263,14 +285,21 @@ func (w *tracker) windowResult(out *report.Threshold) {
 		return
 	}
 	fraction := float64(w.passed) / float64(w.evaluated)
-	out.Value, out.Samples = w.worst.Value, w.worst.Samples
-	out.Pass = fraction >= w.required()-1e-9
-	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", humanize.Count(int64(w.passed)),
-		humanize.Count(int64(w.evaluated)), w.format(w.worst.Value))
+	value, worst := w.worstValue()
+	out.Value, out.Pass = value, fraction >= w.required()-1e-9
+	if value >= 0 {
+		out.Samples = w.worst.Samples
+	}
+	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", humanize.Count(int64(w.passed)), humanize.Count(int64(w.evaluated)), worst)
+	if w.missed.To > 0 {
+		out.MissedFromNs, out.MissedToNs = int64(w.missed.From), int64(w.missed.To)
+		out.Shown += fmt.Sprintf(", missed between %s and %s", plan.FormatDuration(w.missed.From), plan.FormatDuration(w.missed.To))
+	}
+
 	if out.Weak = w.weak > 0; out.Weak {
 		out.Detail = fmt.Sprintf("too few samples in %s: %s means little there", text.Plural(w.weak, "window"), w.plan.Stat)
 	}
-	if math.IsInf(out.Value, 0) {
-		out.Value, out.Detail = -1, "a window had load, but no measurement"
+	if w.silent > 0 {
+		out.Detail = text.Plural(w.silent, "window") + " had load, but no measurement"
 	}
 }

@@ -53,6 +53,23 @@ func (d *diagnosis) linger() (longest time.Duration) {
 	return longest
 }
 
+// lowOffer blames the plan if a threshold requires a higher produce rate than the plan offers, and the cluster kept up.
+func (d *diagnosis) lowOffer() string {
+	t := d.symptom
+	if t.Metric != "produce.rate" || isUpper(t.Op) || d.ev.plan.Executor != nil || d.shortfall() != "" {
+		return ""
+	}
+	w := d.ev.schedule.Clip(period(d.ev.schedule, t))
+	offered := d.ev.schedule.OfferedRate(d.result, w)
+	if t.Topic != "" {
+		offered = d.ev.schedule.TopicRate(t.Topic, w)
+	}
+	if compare(offered, t.Op, t.Value) {
+		return ""
+	}
+	return "the plan: it offers only " + report.FormatRate(offered)
+}
+
 // longestWait blames the part of the path that took the most time. It applies when no specific cause has evidence.
 func (d *diagnosis) longestWait() *report.Bottleneck {
 	w := d.waits()
@@ -86,6 +103,13 @@ func (d *diagnosis) account(b *report.Bottleneck) {
 			say("Group %s commits about every %s, and its records count as lag until then.", c.Group, report.FormatPolled(c.ResolutionNs))
 		}
 	}
+	if d.despiteOutages && !d.symptom.OutsideFaults {
+		if out, _ := d.control.result(); d.symptom.Metric == "" {
+			say("The cluster fell behind outside outages too, so these figures leave them out.")
+		} else {
+			say("The threshold failed outside outages too (%s), so these figures leave them out.", out.Shown)
+		}
+	}
 	b.Faults = d.activeFaults()
 	const named = 3
 	if n := len(b.Faults); n > named {
@@ -115,10 +139,15 @@ func (d *diagnosis) describe(w report.Waits) string {
 	return text
 }
 
-// activeFaults names the faults and incidents that overlap the symptom's period, unless the symptom excludes them.
+// activeFaults names the faults and incidents that were active when the threshold failed, unless the symptom excludes them.
 func (d *diagnosis) activeFaults() (names []string) {
 	for _, e := range d.result.Events {
-		active := e.Disrupts() && e.Error == "" && d.overlaps(e.TNs, cmp.Or(e.EndNs, int64(workload.Never)))
+		until := cmp.Or(e.EndNs, int64(workload.Never))
+		// Records that a fault delayed complete after its end.
+		if i := slices.IndexFunc(d.result.Recoveries, func(r report.Recovery) bool { return r.BeginNs == e.TNs }); i >= 0 {
+			until = max(until, e.EndNs+d.result.Recoveries[i].RecoveryNs)
+		}
+		active := e.Disrupts() && e.Error == "" && overlaps(d.missed, e.TNs, until)
 		if name := e.Kind + " " + e.Name; active && !d.symptom.OutsideFaults && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

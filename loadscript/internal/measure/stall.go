@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
@@ -23,11 +24,46 @@ const (
 //	acked       .  a   b       .        c
 //	stall       |--|           |--------|      from the later of the last response and the oldest waiting send
 type StallTracker struct {
+	pending atomic.Int64 // records that await a response
+	since   atomic.Int64 // when the first of them was sent, or the last one was rejected
+
 	mu      sync.Mutex
 	last    time.Duration // time of the last response; mu guards this and all fields below
 	waiting time.Duration // earliest send since then that got no response; 0 if none
 	longest time.Duration
 	list    []report.Silence
+}
+
+// Await records that a record begins to wait for a response. Done must follow.
+func (q *StallTracker) Await(now time.Duration) {
+	if q.pending.Load() == 0 {
+		q.since.Store(int64(now))
+	}
+	q.pending.Add(1)
+}
+
+// Done records that a record no longer waits.
+func (q *StallTracker) Done() { q.pending.Add(-1) }
+
+// Rejected records that the partition's leader refused a record, which shows that it is not stalled.
+func (q *StallTracker) Rejected(now time.Duration) { q.since.Store(int64(now)) }
+
+// Ongoing returns the stall that has not ended by the given time, if there is one. Stalls lists it only after its end.
+func (q *StallTracker) Ongoing(now time.Duration) []report.Silence {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	since := now
+	if q.pending.Load() > 0 {
+		since = time.Duration(q.since.Load())
+	}
+	if q.waiting > 0 {
+		since = min(since, q.waiting)
+	}
+	since = max(since, q.last)
+	if now-since < MinStall {
+		return nil
+	}
+	return []report.Silence{{BeginNs: int64(since), EndNs: int64(now), Ongoing: true}}
 }
 
 // Acked records the acknowledgement of a record sent at the given time. All times are on the load clock.

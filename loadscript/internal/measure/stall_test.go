@@ -78,3 +78,30 @@ func TestStallTracker(t *testing.T) {
 		t.Errorf("%d kept, %d of them among the longest hundred, the longest %v", len(list), long, q.Longest())
 	}
 }
+
+func TestOngoingStall(t *testing.T) {
+	t.Parallel()
+	const s = time.Second
+	for name, c := range map[string]struct {
+		then  func(q *StallTracker)
+		since time.Duration // 0: no stall
+	}{
+		"unanswered":          {func(q *StallTracker) { q.Await(3 * s) }, 2 * s},
+		"answered":            {func(q *StallTracker) { q.Acked(2*s, 3*s); q.Done() }, 0},
+		"one of two answered": {func(q *StallTracker) { q.Await(3 * s); q.Acked(2*s, 4*s); q.Done() }, 4 * s},
+		"after idle time":     {func(q *StallTracker) { q.Acked(2*s, 3*s); q.Done(); q.Await(8 * s) }, 8 * s},
+		"abandoned":           {func(q *StallTracker) { q.Abandoned(2 * s); q.Done(); q.Await(8 * s) }, 2 * s},
+		"rejected":            {func(q *StallTracker) { q.Await(9 * s); q.Rejected(10 * s); q.Done() }, 0},
+	} {
+		var q StallTracker
+		q.Await(2 * s)
+		c.then(&q)
+		var since time.Duration
+		for _, stall := range q.Ongoing(10 * s) {
+			since = time.Duration(stall.BeginNs)
+		}
+		if since != c.since {
+			t.Errorf("%s: stalled since %v, want %v", name, since, c.since)
+		}
+	}
+}

@@ -71,9 +71,9 @@ func realisticRun(secs int, seed uint64) *Results {
 	s.Recoveries = []Recovery{{Fault: "kill leader(orders/0)", Target: "broker 2 (10.0.0.2:9092)", BeginNs: kill,
 		EndNs: back, UnavailableNs: 2_310_000_000, RecoveryNs: 4_200_000_000, Detail: "rate 11.4k to 12.6k/s, p99 below 24 ms"}}
 	for _, p := range []int32{0, 3, 6, 9} {
-		s.Silences = append(s.Silences, Silence{"orders", p, kill + rnd.Int64N(5e7), kill + 2e9 + rnd.Int64N(5e8)})
+		s.Silences = append(s.Silences, Silence{Topic: "orders", Partition: p, BeginNs: kill + rnd.Int64N(5e7), EndNs: kill + 2e9 + rnd.Int64N(5e8)})
 	}
-	s.Silences = append(s.Silences, Silence{"orders", 3, back + 4e9, back + 48e8})
+	s.Silences = append(s.Silences, Silence{Topic: "orders", Partition: 3, BeginNs: back + 4e9, EndNs: back + 48e8})
 
 	var whole hist.Histogram = *hist.New()
 	stages := make([]*hist.Histogram, len(s.Stages))

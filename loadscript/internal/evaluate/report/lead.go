@@ -21,8 +21,12 @@ type CatchUp struct {
 func leadCards(s *Scenario) (list []card) {
 	// Recovery counts from the end of a fault, so it can be immediate although writes paused during the fault.
 	if len(s.Recoveries) > 0 && !s.consumerOnly() && !s.aboutDistance() {
-		list = append(list, card{"Time without writes", formatUnavailable(s.longestUnavailable()),
-			"the longest of any partition, in any " + s.disruption(), s.classOf("produce.unavailable", "")})
+		c := card{"Time without writes", formatUnavailable(s.longestUnavailable()),
+			"the longest of any partition, in any " + s.disruption(), s.classOf("produce.unavailable", "")}
+		if ns := s.ongoingOutage(); ns > 0 {
+			c.Note, c.Class = "a partition has now been without writes for "+humanize.Latency(ns), "bad"
+		}
+		list = append(list, c)
 	}
 	if s.Replies != nil {
 		list = append(list, replyCards(s)...)
@@ -49,6 +53,19 @@ func leadCards(s *Scenario) (list []card) {
 		list = append(list, c)
 	}
 	return list
+}
+
+// ongoingOutage returns how long a partition has been without writes, if that began in a fault or an incident.
+func (s *Scenario) ongoingOutage() (ns int64) {
+	for _, q := range s.Silences {
+		unrecovered := func(r Recovery) bool {
+			return r.RecoveryNs < 0 && r.UnavailableNs > 0 && (r.EndNs == 0 || q.BeginNs < r.EndNs)
+		}
+		if q.Ongoing && slices.ContainsFunc(s.Recoveries, unrecovered) {
+			ns = max(ns, q.EndNs-q.BeginNs)
+		}
+	}
+	return ns
 }
 
 // maxStageCards is the most stages that get a card each.
@@ -106,15 +123,16 @@ func replyCards(s *Scenario) (list []card) {
 	if c, ok := latencyCard(s, "reply.latency", "Reply latency"); ok {
 		list = append(list, c)
 	}
-	r := s.Replies
+	r, warmup := s.Replies.afterWarmup(), s.Replies.Warmup
 	wrong := card{"Wrong replies", "not checked", "replies(…) has no expect", "weak"}
 	if s.checksReplies() {
-		wrong = card{"Wrong replies", humanize.Count(r.Wrong), "of " + humanize.Count(max(r.Received, r.Answered)) + " replies", s.classOf("reply.wrong", "")}
+		wrong = card{"Wrong replies", humanize.Count(r.Wrong),
+			withWarmup("of "+humanize.Count(max(r.Received, r.Answered))+" replies", warmup.Wrong), s.classOf("reply.wrong", "")}
 	}
 	return append(list,
-		card{"Missing replies", humanize.Count(r.Missing), "of " + humanize.Count(r.Answered+r.Missing) + " requests",
+		card{"Missing replies", humanize.Count(r.Missing), withWarmup("of "+humanize.Count(r.Answered+r.Missing)+" requests", warmup.Missing),
 			s.classOf("reply.missing", "")},
-		card{"Repeated replies", humanize.Count(r.Repeated), "and " + humanize.Count(r.Unmatched) + " late or unmatched",
+		card{"Repeated replies", humanize.Count(r.Repeated), withWarmup("and "+humanize.Count(r.Unmatched)+" late or unmatched", warmup.Repeated),
 			s.classOf("reply.repeated", "")}, wrong)
 }
 

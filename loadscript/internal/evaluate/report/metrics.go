@@ -97,12 +97,12 @@ var sources = map[string]source{
 	"share.redeliveries": {total: shareTotal(func(v *ledger.ShareVerdict) int64 { return v.Redeliveries })},
 	"share.exhausted":    {total: shareTotal(func(v *ledger.ShareVerdict) int64 { return v.Exhausted })},
 
-	"errors.rate": {total: func(s *Scenario) float64 { return s.Totals.ErrorsRate }},
+	"errors.rate": {total: func(s *Scenario) float64 { return s.Totals.afterWarmup().ErrorsRate }},
 	"dropped": {
 		count: func(r *Second) int64 { return r.Dropped },
-		total: func(s *Scenario) float64 { return float64(s.Totals.Dropped) },
+		total: func(s *Scenario) float64 { return float64(s.Totals.afterWarmup().Dropped) },
 	},
-	"produce.unavailable": {stat: "max", total: func(s *Scenario) float64 { return known(float64(s.longestUnavailable())) }},
+	"produce.unavailable": {stat: "max", total: (*Scenario).longestSilence},
 	"recovery.time":       {stat: "max", total: (*Scenario).slowestRecovery},
 
 	"produce.bytes":         {gauge: func(r *Second) float64 { return perSecond(r, float64(r.Bytes)) }},
@@ -119,7 +119,7 @@ func replyTotal(of func(*Replies) int64) func(*Scenario) float64 {
 		if s.Replies == nil {
 			return unknown
 		}
-		return float64(of(s.Replies))
+		return float64(of(s.Replies.afterWarmup()))
 	}
 }
 
@@ -131,6 +131,17 @@ func shareTotal(of func(*ledger.ShareVerdict) int64) func(*Scenario) float64 {
 		}
 		return when(len(s.ShareGroups) > 0, sum)
 	}
+}
+
+// longestSilence returns produce.unavailable.max. It is unknown if no silence was long enough to be listed.
+func (s *Scenario) longestSilence() float64 {
+	var longest int64
+	for _, q := range s.Silences {
+		if s.measured(&Second{TNs: q.EndNs, WidthNs: q.EndNs - q.BeginNs}) {
+			longest = max(longest, q.EndNs-q.BeginNs)
+		}
+	}
+	return known(float64(longest))
 }
 
 // slowestRecovery is unknown if the run never recovered, or if the next fault interrupted the slowest recovery.

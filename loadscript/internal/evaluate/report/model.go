@@ -40,6 +40,8 @@ type Results struct {
 
 	// Plan is what the run is executing, for the live page. Only the partial results of a running test have it.
 	Plan *plan.Plan `json:"-"`
+	// Repeats counts the runs of --repeat, for the live page.
+	Repeats string `json:"-"`
 }
 
 // ClientProperty says what became of a line of a client properties file or a driver file.
@@ -235,6 +237,25 @@ type Totals struct {
 	ProbeRecords int64 `json:"probe_records,omitempty"` // written before the load, and in no other count
 
 	Entities Entities `json:"entities,omitzero"` // of lifecycle(…)
+
+	Warmup WarmupTotals `json:"warmup,omitzero"`
+}
+
+// WarmupTotals is the part of Totals that was due in the warm-up.
+type WarmupTotals struct {
+	Handed  int64 `json:"handed"`
+	Failed  int64 `json:"failed"`
+	Unknown int64 `json:"unknown"`
+	Dropped int64 `json:"dropped"`
+}
+
+// afterWarmup returns the totals with the errors and drops that thresholds count.
+func (t Totals) afterWarmup() Totals {
+	if w := t.Warmup; w != (WarmupTotals{}) {
+		t.Handed, t.Failed, t.Unknown, t.Dropped = t.Handed-w.Handed, t.Failed-w.Failed, t.Unknown-w.Unknown, t.Dropped-w.Dropped
+		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(max(t.Handed, 1))
+	}
+	return t
 }
 
 // Part holds the results of one topic or consumer group. Counts include the warm-up; rates and latencies do not.
@@ -335,6 +356,10 @@ type Threshold struct {
 	Skipped bool    `json:"skipped,omitempty"`  // the run could not evaluate it, as Detail explains; Pass is false
 	Warn    bool    `json:"warn,omitempty"`     // it was missed, which the run only reports; Pass is false
 
+	// For a threshold with a window: the start of the first window that failed, and the end of the last.
+	MissedFromNs int64 `json:"missed_from_ns,omitempty"`
+	MissedToNs   int64 `json:"missed_to_ns,omitempty"`
+
 	// Examples describes the first replies that failed the threshold.
 	Examples []string `json:"examples,omitempty"`
 }
@@ -402,6 +427,7 @@ type Silence struct {
 	Partition int32  `json:"partition"`
 	BeginNs   int64  `json:"begin_ns"`
 	EndNs     int64  `json:"end_ns"`
+	Ongoing   bool   `json:"ongoing,omitempty"` // it had not ended at this checkpoint
 }
 
 // Heat is a latency heat map: record counts by latency bucket and time interval, in at most 600 columns.

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/streambus/streambus/internal/humanize"
 )
@@ -15,9 +16,35 @@ type Replies struct {
 	Pending   int64 `json:"pending,omitempty"`  // requests within their timeout when the run was interrupted
 	Wrong     int64 `json:"wrong,omitempty"`    // replies that failed a check, or whose request must get none
 	Filtered  int64 `json:"filtered,omitempty"` // requests that must not get a reply
-	Received  int64 `json:"received,omitempty"` // replies to the run's requests, probes included
+	Received  int64 `json:"received,omitempty"` // replies to the load
 
-	Topics []ReplyTopic `json:"topics,omitempty"`
+	Warmup WarmupReplies `json:"warmup,omitzero"`
+	Topics []ReplyTopic  `json:"topics,omitempty"`
+}
+
+// WarmupReplies is the part of Replies that belongs to the warm-up. Wrong and Repeated include the replies to probes.
+type WarmupReplies struct {
+	Answered int64 `json:"answered"`
+	Missing  int64 `json:"missing"`
+	Repeated int64 `json:"repeated"`
+	Wrong    int64 `json:"wrong"`
+	Received int64 `json:"received"`
+}
+
+// afterWarmup returns the counts that thresholds have.
+func (r Replies) afterWarmup() *Replies {
+	w := r.Warmup
+	r.Answered, r.Missing, r.Repeated = r.Answered-w.Answered, r.Missing-w.Missing, r.Repeated-w.Repeated
+	r.Wrong, r.Received = r.Wrong-w.Wrong, r.Received-w.Received
+	return &r
+}
+
+// withWarmup adds the failures of the warm-up to a text about those after it.
+func withWarmup(text string, failures int64) string {
+	if failures == 0 {
+		return text
+	}
+	return strings.TrimPrefix(text+"; ", "; ") + humanize.Count(failures) + " more in the warm-up"
 }
 
 // ReplyTopic counts the replies to the load in one topic of a replies(…).
@@ -32,9 +59,16 @@ func (s *Scenario) checksReplies() bool {
 }
 
 func (r *Replies) summary(checked bool) string {
-	text := fmt.Sprintf("%s missing, %s repeated, %s unmatched", humanize.Count(r.Missing), humanize.Count(r.Repeated), humanize.Count(r.Unmatched))
+	count := func(all, warmup int64, what string) string {
+		if warmup == 0 {
+			return humanize.Count(all) + " " + what
+		}
+		return fmt.Sprintf("%s %s (%s more in the warm-up)", humanize.Count(all-warmup), what, humanize.Count(warmup))
+	}
+	text := fmt.Sprintf("%s, %s, %s unmatched", count(r.Missing, r.Warmup.Missing, "missing"),
+		count(r.Repeated, r.Warmup.Repeated, "repeated"), humanize.Count(r.Unmatched))
 	if checked {
-		text += ", " + humanize.Count(r.Wrong) + " wrong"
+		text += ", " + count(r.Wrong, r.Warmup.Wrong, "wrong")
 	} else {
 		text += ", content not checked"
 	}

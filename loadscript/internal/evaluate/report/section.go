@@ -213,7 +213,11 @@ func cards(s *Scenario) []card {
 	}
 	list = append(list, card{"Records", humanize.Count(t.Acked), humanize.ShortBytes(t.Bytes) + " of values; " + s.outcome(), ""})
 	list = append(list, violationsCard(s))
-	c := card{"Errors", humanize.Count(t.Failed + t.Unknown), humanize.Count(t.Dropped) + " dropped", "good"}
+	measured := t.afterWarmup()
+	c := card{"Errors", humanize.Count(measured.Failed + measured.Unknown), humanize.Count(measured.Dropped) + " dropped", "good"}
+	if w := t.Warmup; w.Failed+w.Unknown+w.Dropped > 0 {
+		c.Note += fmt.Sprintf("; in the warm-up, %s failed and %s dropped", humanize.Count(w.Failed+w.Unknown), humanize.Count(w.Dropped))
+	}
 	if t.Failed+t.Unknown+t.Dropped > 0 {
 		c.Class = "bad"
 	} else if t.Unconfirmed > 0 {

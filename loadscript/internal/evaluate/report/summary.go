@@ -198,17 +198,18 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	list.Rows = append(list.Rows, shareRows(s)...)
 	if r := s.Replies; r != nil {
-		list.Add("answered", humanize.Count(r.Answered), s.withWarmup(r.summary(s.checksReplies()), r.Missing+r.Repeated+r.Wrong))
+		list.Add("answered", humanize.Count(r.Answered), r.summary(s.checksReplies()))
 	}
+	measured := n.afterWarmup()
 	if !s.consumerOnly() {
-		list.Add("errors", plan.FormatPercent(n.ErrorsRate), s.withWarmup(n.errorKinds(), n.Failed+n.Unknown))
+		list.Add("errors", plan.FormatPercent(measured.ErrorsRate), withWarmup(measured.errorKinds(), n.Warmup.Failed+n.Warmup.Unknown))
 	}
 	if n.Dropped > 0 {
 		why := "backpressure delayed them too long"
 		if n.Pressed == 0 && s.Validity.GeneratorLimit != "" {
 			why = "loadscript fell too far behind"
 		}
-		list.Add("dropped", humanize.Count(n.Dropped), s.withWarmup("never sent, because "+why, n.Dropped))
+		list.Add("dropped", humanize.Count(measured.Dropped), withWarmup("never sent, because "+why, n.Warmup.Dropped))
 	}
 	switch took := humanize.Latency(s.Drain.TookNs); {
 	case s.Partial:
@@ -225,14 +226,6 @@ func (t *textWriter) totals(s *Scenario) {
 	}
 	t.b.WriteString(list.Render(t.width))
 	t.blank()
-}
-
-// withWarmup marks the description of failures that a threshold may count differently, because it excludes the warm-up.
-func (s *Scenario) withWarmup(text string, failures int64) string {
-	if s.WarmupNs > 0 && failures > 0 {
-		return text + " (warm-up included)"
-	}
-	return text
 }
 
 // errorKinds describes the produce errors, or returns "" if there were none.

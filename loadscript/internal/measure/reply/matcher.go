@@ -312,11 +312,13 @@ func (m *Matcher) find(reply *Reply) *Tracked {
 	r := m.requests[maphash.Bytes(m.seed, reply.ID)]
 	switch {
 	case r != nil && len(reply.ID) > 0:
-		m.receive(reply, r.slot, !r.probe)
+		if !r.probe {
+			m.receive(reply, r.slot)
+		}
 		return r
 	case m.ExpectsNone:
 		// A dead letter often has a key of its own, and no match could ever confirm where such a flow's ID is.
-		m.receive(reply, m.lastSlot, true)
+		m.receive(reply, m.lastSlot)
 		m.result.Slots[m.lastSlot].Wrong++
 		addExample(&m.result.Examples.Wrong, func() string {
 			return fmt.Sprintf("the record in %s at partition %d, offset %d: expected none, because count is 0; "+
@@ -333,18 +335,16 @@ func (m *Matcher) find(reply *Reply) *Tracked {
 	return nil
 }
 
-// receive counts a reply in a slot. Unless it answers a probe, it also counts in its topic, and may be diverted.
-func (m *Matcher) receive(reply *Reply, slot int32, ofLoad bool) {
+// receive counts a reply to the load in its slot and its topic.
+func (m *Matcher) receive(reply *Reply, slot int32) {
 	m.result.Slots[slot].Received++
-	if reply.Diverted && ofLoad {
+	if reply.Diverted {
 		m.result.Slots[slot].Diverted++
 	}
-	if ofLoad {
-		if m.result.ByTopic == nil {
-			m.result.ByTopic = map[string]int64{}
-		}
-		m.result.ByTopic[reply.Topic]++
+	if m.result.ByTopic == nil {
+		m.result.ByTopic = map[string]int64{}
 	}
+	m.result.ByTopic[reply.Topic]++
 }
 
 // count counts a reply as expected or repeated, and reports whether it completes its request in time.

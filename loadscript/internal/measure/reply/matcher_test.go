@@ -31,7 +31,7 @@ func TestOutcomes(t *testing.T) {
 	if tracked := m.Expire(111); tracked != 1 {
 		t.Errorf("%d requests are tracked, want 1", tracked)
 	}
-	want := Result{Slots: []Counts{{Received: 2}, {Answered: 1, Missing: 2, Late: 1, Received: 3, Repeated: 1}},
+	want := Result{Slots: []Counts{{}, {Answered: 1, Missing: 2, Late: 1, Received: 3, Repeated: 1}},
 		ByTopic: map[string]int64{"out": 3}, Pending: 1, Unmatched: 2, Anonymous: 1,
 		Skipped: 1, NoID: 1, ReusedID: 1, Examples: Examples{
 			Missing: []string{`the request "late", due at 00:00:00.000 UTC, got no reply within 100ns in out`,

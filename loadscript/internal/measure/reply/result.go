@@ -9,7 +9,7 @@ const maxExamples = 5
 type Counts struct {
 	Answered, Missing int64 // requests with and without all their replies within the timeout
 	Late              int64 // missing requests that got all their replies after the timeout
-	Received          int64 // replies
+	Received          int64 // replies to the load
 	Diverted          int64 // replies in an alternative topic
 	Repeated          int64 // replies beyond the expected ones
 	Wrong             int64 // replies that failed a check, or whose request must get none

@@ -6,12 +6,14 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -45,6 +47,33 @@ func tryBottlenecks(t *testing.T, c *cluster.Cluster) {
 			}
 			cases[name].check(t, Run(t.Context(), p, clusterOptions(t, c)))
 		})
+	}
+}
+
+// The linger alone fails the threshold, so the kill is not the bottleneck. A checkpoint shows its outage while it lasts.
+func TestKillBesideAThresholdThatFailsWithoutIt(t *testing.T) {
+	t.Parallel()
+	c, err := cluster.Start(t.Context(), cluster.Options{Binary: testenv.Program(t, "streambus"), Nodes: 1, Dir: testenv.MemDir(t),
+		Log: filepath.Join(t.TempDir(), "broker.log"), Ready: 2 * time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Stop()
+	lingering := planted{"generator", "failed outside outages too", `linger = "900ms"`, "",
+		`rate = "100/s", duration = "13s", thresholds = ["produce.latency.p50 < 200ms"],
+		faults = [fault.kill(target.leader(t, partition = 0), at = "5s", restart_after = "7s")]`}
+	var shown atomic.Bool
+	opts := clusterOptions(t, c)
+	opts.Checkpoint = func(res *report.Results) {
+		for _, r := range res.Scenarios[0].Recoveries {
+			if r.EndNs == 0 && r.UnavailableNs > 0 {
+				shown.Store(true)
+			}
+		}
+	}
+	lingering.check(t, Run(t.Context(), lingering.plan(t, "orders"), opts))
+	if !shown.Load() {
+		t.Error("no checkpoint showed the outage before the broker was back")
 	}
 }
 

@@ -88,7 +88,8 @@ type record struct {
 	sent      time.Duration
 	responded time.Duration
 	slot      int
-	size      int64 // its share of the bytes in flight
+	size      int64                 // its share of the bytes in flight
+	awaits    *measure.StallTracker // of its partition, while it waits for a response
 	responses *pace.Responses
 	entity    *pace.Entity // nil outside a lifecycle
 	txn       *txnProducer
@@ -364,6 +365,7 @@ func (rec *record) markSent(now time.Duration) {
 	sh := rec.shard
 	sh.run.sampler.Advance(now)
 	rec.sent = now
+	rec.await(now)
 	if timer := rec.from.delivery; timer != nil {
 		rec.kafka.Context = timer.start()
 	}
@@ -373,6 +375,22 @@ func (rec *record) markSent(now time.Duration) {
 	slot.Sent.Add(1)
 	if late > measure.LateTolerance {
 		slot.Late.Add(1)
+	}
+}
+
+// await tells the partition's stall tracker that the record waits for a response.
+func (rec *record) await(now time.Duration) {
+	if rec.shard.flow.Acks != "0" {
+		rec.awaits = &rec.shard.topic.stalls[rec.kafka.Partition]
+		rec.awaits.Await(now)
+	}
+}
+
+// endWait undoes await, if the record still waits.
+func (rec *record) endWait() {
+	if rec.awaits != nil {
+		rec.awaits.Done()
+		rec.awaits = nil
 	}
 }
 
@@ -474,6 +492,7 @@ func (rec *record) finish(r *kgo.Record, err error) {
 		rec.noteResponse(r.Partition, now)
 		rec.acked(r.Offset, now)
 	case isRejected(err):
+		rec.shard.topic.stalls[r.Partition].Rejected(rec.shard.run.clocks.Load.Now())
 		rec.failed(err)
 	case isRecreated(err) && !rec.shard.closed.Load():
 		rec.from.resend.hold(rec, true)
@@ -491,6 +510,7 @@ func (rec *record) produced(r *kgo.Record, err error) {
 	case !isRejected(err):
 		rec.shard.topic.stalls[r.Partition].Abandoned(rec.sent)
 	}
+	rec.endWait()
 	rec.txn.pending.Done()
 }
 
@@ -592,6 +612,7 @@ func (rec *record) aborted(intended bool) {
 // false.
 func (rec *record) release(reuse bool) {
 	sh, responses := rec.shard, rec.responses
+	rec.endWait()
 	if rec.entity != nil { // the record was not acknowledged
 		rec.entity.Failed()
 	}

@@ -101,7 +101,7 @@ func TestRepliesAreCounted(t *testing.T) {
 		})
 		expect(t, res, plan.ExitThreshold)
 		s := &res.Scenarios[0]
-		if want := (report.Replies{Answered: 291, Missing: 9, Repeated: 12, Unmatched: 3, Received: 312,
+		if want := (report.Replies{Answered: 291, Missing: 9, Repeated: 12, Unmatched: 3, Received: 306,
 			Topics: []report.ReplyTopic{{Topic: "replies", Replies: 306}}}); !reflect.DeepEqual(*s.Replies, want) {
 			t.Errorf("%s: %+v, want %+v", by, *s.Replies, want)
 		}

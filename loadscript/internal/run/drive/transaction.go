@@ -211,6 +211,9 @@ func (x *txnProducer) end() {
 			commit = commit && rec.err == nil
 		}
 		since := x.shard.run.clocks.Load.Now()
+		for _, rec := range x.open {
+			rec.await(since)
+		}
 		err = client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 		x.recordStall(since, err)
 	}
