@@ -67,12 +67,15 @@ func (m *repeatFlags) check(flags *pflag.FlagSet) error {
 
 // run repeats the plan and returns the most severe exit code. --ab interleaves the sides, so that machine drift affects
 // both, and compares them at the end. After a signal, no further run starts.
-func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
+func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) (code plan.ExitCode) {
 	sides := m.sides
 	if len(sides) == 0 {
 		sides = []side{{"", opts.Streambus}}
 	}
-	code, root := plan.ExitPass, opts.Out
+	finish := opts.LiveReport.Repeat(m.repeat * len(sides))
+	defer func() { finish(code) }()
+
+	root := opts.Out
 	one := opts
 	one.Brief = true
 	one.RemoveEarlier = sync.OnceValue(func() error { return m.removeEarlierResults(root) })

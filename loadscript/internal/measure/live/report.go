@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 // Report serves the HTML report of a running test. GET / returns the current page, whose script then receives each later
@@ -20,6 +21,10 @@ type Report struct {
 	server  *Server
 	current atomic.Pointer[revision]
 	closing chan struct{}
+
+	mu      sync.Mutex
+	latest  *report.Results // guarded by mu, as is repeats
+	repeats report.Repeats  // zero for a single run
 }
 
 // revision is one state of the report.
@@ -50,6 +55,38 @@ func (r *Report) URL() string { return "http://" + r.server.Addr + "/" }
 func (r *Report) Publish(res *report.Results) {
 	if r == nil {
 		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.latest = res
+	if r.repeats.Total > 0 && !res.Partial {
+		r.repeats.Finished = append(r.repeats.Finished, res.Verdict)
+	}
+	r.show()
+}
+
+// Repeat announces that the page is for several runs. It has no verdict until the caller passes the command's exit code
+// to finish. It does nothing on a nil Report.
+func (r *Report) Repeat(runs int) (finish func(plan.ExitCode)) {
+	if r == nil {
+		return func(plan.ExitCode) {}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.repeats.Total = runs
+	return func(code plan.ExitCode) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.repeats.Done, r.repeats.Code = true, code
+		r.show()
+	}
+}
+
+// show makes the latest results the current revision. The caller holds mu.
+func (r *Report) show() {
+	res := r.latest
+	if r.repeats.Total > 0 {
+		res = r.repeats.Apply(res)
 	}
 	old := r.current.Swap(&revision{replaced: make(chan struct{}), page: sync.OnceValues(func() (string, error) {
 		var page strings.Builder

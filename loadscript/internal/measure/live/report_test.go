@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -53,4 +54,25 @@ func TestReportChecksTheHostName(t *testing.T) {
 			t.Errorf("%s: status %d, want %d", host, w.Code, want)
 		}
 	}
+}
+
+func TestReportHasTheVerdictOfAllRepeats(t *testing.T) {
+	r := &Report{}
+	shows := func(wants ...string) {
+		t.Helper()
+		page, err := r.current.Load().page()
+		for _, want := range wants {
+			if err != nil || !strings.Contains(page, want) {
+				t.Errorf("%v: the page lacks %q", err, want)
+			}
+		}
+	}
+	finish := r.Repeat(2)
+	r.Publish(&report.Results{Verdict: report.Verdict{ExitCode: int(plan.ExitThreshold), Reasons: []string{"too slow"}}})
+	shows("<title>RUNNING", "run 1: too slow")
+	r.Publish(&report.Results{Partial: true})
+	shows("<title>RUNNING", "run 1: too slow", "This page shows run 2.")
+	r.Publish(&report.Results{Verdict: report.Verdict{Pass: true}})
+	finish(plan.ExitThreshold)
+	shows("<title>FAIL", "Exit code 99", "run 1: too slow", "1 passed, 1 failed")
 }
