@@ -20,6 +20,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/run/workload"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -113,37 +114,58 @@ func TestBadOutputsFailBeforeTheRun(t *testing.T) {
 	}
 }
 
+// filesIn returns the content of each file in dir, including hidden ones.
+func filesIn(dir string) map[string]string {
+	found := map[string]string{}
+	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+	for _, path := range paths {
+		text, _ := os.ReadFile(path)
+		found[filepath.Base(path)] = string(text)
+	}
+	return found
+}
+
+func TestRefusedMergeLeavesEarlierResults(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	segment, all := t.TempDir(), t.TempDir()
+	opts := runOptions{Brokers: fakeCluster(t), Out: segment, Format: "text", Quiet: true, Stdout: &out, Stderr: &out,
+		Segment: workload.Segment{Index: 1, Of: 1}, RunID: 1}
+	if code := runPlan(t.Context(), tinyPlan(), opts); code != plan.ExitPass {
+		t.Fatalf("run: exit code %d\n%s", code, &out)
+	}
+	opts.Out = all
+	if code := merge([]string{segment}, opts); code != plan.ExitPass || filesIn(all)[report.LatencyFile] == "" {
+		t.Fatalf("merge: exit code %d\n%s", code, &out)
+	}
+	earlier := filesIn(all)
+	if code := merge([]string{segment, segment}, opts); code != plan.ExitConfig || !maps.Equal(filesIn(all), earlier) {
+		t.Errorf("a refused merge changed the results, or has exit code %d\n%s", code, &out)
+	}
+}
+
 func TestOnlyARunThatIsNotRefusedReplacesEarlierResults(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	files := func() map[string]string {
-		found := map[string]string{}
-		paths, _ := filepath.Glob(filepath.Join(dir, "*"))
-		for _, path := range paths {
-			text, _ := os.ReadFile(path)
-			found[filepath.Base(path)] = string(text)
-		}
-		return found
-	}
 	var out bytes.Buffer
 	opts := runOptions{Brokers: fakeCluster(t), Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &out}
 	if code := runPlan(t.Context(), tinyPlan(), opts); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s", code, &out)
 	}
-	earlier := files()
+	earlier := filesIn(dir)
 
 	// Only the cluster can tell that the topic lacks this partition.
 	misfit := tinyPlan()
 	flow := &misfit.Scenarios[0].Produce[0]
 	flow.Pinned, flow.Partition = true, 7
-	if code := runPlan(t.Context(), misfit, opts); code != plan.ExitConfig || !maps.Equal(files(), earlier) {
+	if code := runPlan(t.Context(), misfit, opts); code != plan.ExitConfig || !maps.Equal(filesIn(dir), earlier) {
 		t.Errorf("a refused run changed the results, or has exit code %d\n%s", code, &out)
 	}
 
 	opts.Unreachable = errors.New("no answer")
 	code := runPlan(t.Context(), tinyPlan(), opts)
 	res, err := report.ReadResults(dir)
-	if code != plan.ExitUnreachable || err != nil || res.Verdict.Pass || files()[report.SeriesFile] == earlier[report.SeriesFile] {
+	if code != plan.ExitUnreachable || err != nil || res.Verdict.Pass || filesIn(dir)[report.SeriesFile] == earlier[report.SeriesFile] {
 		t.Errorf("a failed run kept the earlier results: exit code %d, %v", code, err)
 	}
 }

@@ -16,7 +16,8 @@
 //	R2  Every string from a script, a broker or the operating system is escaped in the page.
 //	R3  A percentile with fewer than 10/(1-p) samples is omitted or marked as unreliable.
 //	R4  report.html needs no network and runs only its own code (Content-Security-Policy).
-//	R5  A results directory never shows the verdict of an earlier run, and partial results never pass.
+//	R5  Once a load has begun, its directory never shows the verdict of an earlier run. A refused run changes no results
+//	    there, and partial results never pass.
 //	R6  Scenario.Checks, Figures and Consumers are the tables that the exit code and all outputs read. They derive from
 //	    the stored fields, so they also serve the results of earlier releases. TestOutputsAgree in package drive
 //	    compares each output with them.
