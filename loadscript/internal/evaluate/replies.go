@@ -148,12 +148,14 @@ func (ev *Evaluator) impliedReplies() (list []report.Threshold) {
 				return strings.HasPrefix(t.Metric, metric) && (t.During == "" || t.During == stage)
 			})
 		}
+		examples := ev.replyExamples(metric)
 		imply := func(n float64, during string) {
 			if n > 0 {
 				list = append(list, report.Threshold{
-					Expr: metric + " <= 0", During: during, Value: n, Shown: humanize.Count(int64(n)), Examples: ev.replyExamples(metric),
+					Expr: metric + " <= 0", During: during, Value: n, Shown: humanize.Count(int64(n)), Examples: examples,
 					Detail: "implied: every request gets exactly its expected replies unless the script sets a limit",
 				})
+				examples = nil
 			}
 		}
 		// The script's thresholds exclude the warm-up, so one that tolerates nothing must not hide a failure in it.

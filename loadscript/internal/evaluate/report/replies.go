@@ -39,12 +39,15 @@ func (r Replies) afterWarmup() *Replies {
 	return &r
 }
 
-// withWarmup adds the failures of the warm-up to a text about those after it.
+// unmeasuredFailures describes failures that no threshold counts. A run without a warm-up can have them in its probes.
+const unmeasuredFailures = " more before the measurement"
+
+// withWarmup adds the failures of the probes and the warm-up to a text about those after them.
 func withWarmup(text string, failures int64) string {
 	if failures == 0 {
 		return text
 	}
-	return strings.TrimPrefix(text+"; ", "; ") + humanize.Count(failures) + " more in the warm-up"
+	return strings.TrimPrefix(text+"; ", "; ") + humanize.Count(failures) + unmeasuredFailures
 }
 
 // ReplyTopic counts the replies to the load in one topic of a replies(…).
@@ -63,7 +66,7 @@ func (r *Replies) summary(checked bool) string {
 		if warmup == 0 {
 			return humanize.Count(all) + " " + what
 		}
-		return fmt.Sprintf("%s %s (%s more in the warm-up)", humanize.Count(all-warmup), what, humanize.Count(warmup))
+		return fmt.Sprintf("%s %s (%s)", humanize.Count(all-warmup), what, humanize.Count(warmup)+unmeasuredFailures)
 	}
 	text := fmt.Sprintf("%s, %s, %s unmatched", count(r.Missing, r.Warmup.Missing, "missing"),
 		count(r.Repeated, r.Warmup.Repeated, "repeated"), humanize.Count(r.Unmatched))
