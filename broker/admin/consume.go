@@ -23,10 +23,13 @@ type ConsumeOptions struct {
 	Group      string       // consumer group to join; delivered records are committed
 	Max        int64        // maximum number of records; 0 means no limit
 	ToEnd      bool         // stop at the end offsets that the partitions had at the start
-	Until      *Position    // with ToEnd, stop before this offset or time instead, if it comes earlier
 	Committed  bool         // use read_committed isolation
 	Idle       func() error // optional; called before waiting for more records; its error ends Consume
 
+	// Until, with ToEnd, stops before this offset instead, if it comes earlier. A time selects the records whose
+	// timestamps are before it. Timestamps are not ordered, so Consume still reads to the end offsets. With any Until, a
+	// time in From also leaves out older records; without one it only chooses the first offset.
+	Until *Position
 	// ShareGroup is a share group to join. Records are accepted after show and then Idle have returned for them. From,
 	// unless it is the end, starts a group that is new to the topic. ToEnd waits until the group as a whole has finished
 	// the records up to the end offsets.
@@ -57,6 +60,9 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 	if err := o.checkShare(); err != nil {
 		return 0, err
 	}
+	if err := c.boundByTime(ctx, &o); err != nil {
+		return 0, err
+	}
 	begin, end, err := c.offsetRange(ctx, o)
 	if err != nil {
 		return 0, err
@@ -79,6 +85,33 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 		done, err = r.handleError(ctx, r.f.run(ctx, r.take, r.idle))
 	}
 	return r.n, err
+}
+
+// boundByTime adds the times of a range to the filter.
+func (c *Client) boundByTime(ctx context.Context, o *ConsumeOptions) error {
+	if o.Until == nil {
+		return nil
+	}
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	from, err := c.Interpret(ctx, o.Topic, o.From)
+	if err != nil {
+		return err
+	}
+	until, err := c.Interpret(ctx, o.Topic, *o.Until)
+	if err != nil {
+		return err
+	}
+
+	filter := o.Filter
+	o.From, o.Until = from, &until
+	o.Filter = func(r *Record) bool {
+		ms := r.Timestamp.UnixMilli()
+		tooOld := from.Kind == AtTime && ms < from.Time.UnixMilli()
+		tooNew := until.Kind == AtTime && ms >= until.Time.UnixMilli()
+		return !tooOld && !tooNew && (filter == nil || filter(r))
+	}
+	return nil
 }
 
 // consumer is the state of one Consume call.
@@ -219,13 +252,17 @@ func (c *Client) offsetRange(ctx context.Context, o ConsumeOptions) (begin, end 
 	if end, err = c.resolve(ctx, o.Topic, o.Partitions, last); err != nil {
 		return nil, nil, err
 	}
+	stop := maps.Clone(end) // A negative shift counts back from here.
 	if o.Until != nil {
 		until, err := c.resolve(ctx, o.Topic, o.Partitions, *o.Until)
 		if err != nil {
 			return nil, nil, err
 		}
 		for p := range end {
-			end[p] = min(end[p], until[p])
+			stop[p] = min(end[p], until[p])
+		}
+		if o.Until.Kind != AtTime {
+			end = stop
 		}
 	}
 	if begin, err = c.resolve(ctx, o.Topic, o.Partitions, o.From); err != nil {
@@ -233,7 +270,7 @@ func (c *Client) offsetRange(ctx context.Context, o ConsumeOptions) (begin, end 
 	}
 	for p := range begin {
 		if o.From.Shift && o.From.Offset < 0 {
-			begin[p] = end[p] + o.From.Offset
+			begin[p] = stop[p] + o.From.Offset
 		} else if o.From.Shift {
 			begin[p] = starts[p] + o.From.Offset
 		}

@@ -29,6 +29,10 @@ then share the partitions, and --from applies only if the group has no committed
 With --share-group, the topic is a queue: each record goes to one member, which accepts it after printing it. --from then
 applies only if the group is new to the topic, and --exit-at-end waits until the whole group has finished the records.
 
+Timestamps are not ordered within a partition. --from TIME alone starts at the first record at or after that time, as in
+Kafka, so older records may follow. With --until, both times select records by their timestamps; use --until end for no
+upper bound. --until TIME reads to the end offsets to find them all.
+
 A layout consists of %t (topic), %p (partition), %o (offset), %d (timestamp in milliseconds), %k (key), %v (value),
 %H (number of headers) and %h{...} (each header). Keys and values can be encoded as %v{quoted}, %v{hex} or %v{base64}, and
 timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control characters are escaped, as in \x1b. With
@@ -120,7 +124,7 @@ With --decode, the query applies to their JSON. With --group, it also commits th
 		}),
 	}
 	c.Flags().StringVar(&from, "from", "end", "`POSITION` to start from")
-	c.Flags().StringVar(&until, "until", "", "exit before this offset or time (a `POSITION`), or else at the current end offsets")
+	c.Flags().StringVar(&until, "until", "", "print only the records before this offset or time (a `POSITION`), and exit")
 	c.Flags().StringVar(&o.Group, "group", "",
 		"join this consumer `GROUP`: resume at its committed offsets, and commit the printed records")
 	c.Flags().StringVar(&o.ShareGroup, "share-group", "", "join this share `GROUP`, and accept the printed records")
