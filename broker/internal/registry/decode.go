@@ -42,7 +42,7 @@ func (d *Decoder) Decode(data, header []byte) (json []byte, label string) {
 	found, ok := d.schemas[name]
 	if !ok {
 		if !d.exists(name) {
-			d.incomplete = d.incomplete || header != nil // a header does not look like an ID by chance
+			d.incomplete = d.incomplete || header != nil || d.mayHaveSchema(f, data)
 			return nil, ""
 		}
 		if v, parsed, err := d.s.Resolve(d.ctx, f); err == nil {
@@ -65,6 +65,22 @@ func (d *Decoder) Decode(data, header []byte) (json []byte, label string) {
 
 // Incomplete reports whether data that may have a schema could not be decoded.
 func (d *Decoder) Incomplete() bool { return d.incomplete }
+
+// mayHaveSchema reports whether data whose ID the registry lacks is likely to name a schema, rather than to start with a
+// zero byte by chance. It is if the registry has issued the ID, or if the ID is small and data is no long or UUID.
+func (d *Decoder) mayHaveSchema(f schema.Frame, data []byte) (likely bool) {
+	if f.ByGUID {
+		return false
+	}
+	likely = f.ID < 1<<24 && len(data) != 8 && len(data) != 16
+	_, _ = d.s.r.view(func(st *state) error {
+		for _, highest := range st.highest {
+			likely = likely || int64(f.ID) <= int64(highest)
+		}
+		return nil
+	})
+	return likely
+}
 
 // exists reports whether the registry has a schema. Much binary data, such as a 64-bit key, only looks as if it named
 // one, so all misses share one barrier.

@@ -93,7 +93,7 @@ func TestConsolePositions(t *testing.T) {
 	for _, start := range []string{day.Format("2006-01-02 15:04:05.000"), day.Format(time.DateOnly), fmt.Sprint(day.UnixMilli())} {
 		oldest := commandOf(wantFound(v, "/console/topics/t?order=oldest&"+harness.WebQuery("start", start), "0/1", "0/2"))
 		newest := commandOf(wantFound(v, "/console/topics/t?"+harness.WebQuery("start", start), "0/1", "0/0").Want(200, "back to older records"))
-		if !strings.Contains(oldest, "--from "+day.Format(time.RFC3339)) || !strings.Contains(newest, "--until "+day.Format("2006-01-02T15:04:05")+".001Z") {
+		if !strings.Contains(oldest, "--from "+day.Format(time.RFC3339)+" --until end") || !strings.Contains(newest, "--until "+day.Format("2006-01-02T15:04:05")+".001Z") {
 			t.Errorf("%s: the commands are %s and %s", start, oldest, newest)
 		}
 		v.Post(harness.FormURL("reset-offsets", "group", "g"), "to", start, "topics", "t").Want(200, "t 0 – 1 2")
@@ -118,8 +118,8 @@ func TestConsoleExports(t *testing.T) {
 	p := v.Get("/console/topics/t/export?format=csv&order=oldest").Want(200)
 	rows, err := csv.NewReader(strings.NewReader(p.HTML)).ReadAll()
 	const when = "2026-11-24 10:00:00.000"
-	if want := [][]string{{"\ufefftime", "partition", "offset", "key", "value", "headers"}, {when, "0", "0", "7", `{"n": "Müller"}`, "h="},
-		{when, "0", "1", "'=1+1", large, ""}, {when, "0", "2", "ff", "", ""}}; err != nil || !slices.EqualFunc(rows, want, slices.Equal) ||
+	if want := [][]string{{"\ufefftime", "partition", "offset", "key", "value", "headers", "notes"}, {when, "0", "0", "7", `{"n": "Müller"}`, "h=", ""},
+		{when, "0", "1", "'=1+1", large, "", ""}, {when, "0", "2", "ff", "", "", "tombstone"}}; err != nil || !slices.EqualFunc(rows, want, slices.Equal) ||
 		p.Header.Get("Content-Disposition") != `attachment; filename="t.csv"` {
 		t.Errorf("%.100q, %v, %v", rows, err, p.Header)
 	}
@@ -132,8 +132,16 @@ func TestConsoleExports(t *testing.T) {
 
 	b.SeedTopic("many", slices.Repeat([]string{"r"}, 10_001)...)
 	p = v.Get("/console/topics/many/export?format=jsonl") // an overloaded machine may reach the time limit first
-	if name := fmt.Sprintf(`"many-first-%d.jsonl"`, strings.Count(p.HTML, "\n")); !strings.HasSuffix(p.Header.Get("Content-Disposition"), name) {
+	lines := strings.Split(strings.TrimSpace(p.HTML), "\n")
+	if name := fmt.Sprintf(`"many-first-%d.jsonl"`, len(lines)-1); !strings.HasSuffix(p.Header.Get("Content-Disposition"), name) {
 		t.Errorf("%v, want %s", p.Header, name)
+	}
+	if last := lines[len(lines)-1]; !strings.HasPrefix(last, `{"notice":"This export is incomplete`) {
+		t.Errorf("the last line is %s", last)
+	}
+	rows, err = csv.NewReader(strings.NewReader(v.Get("/console/topics/many/export?format=csv").HTML)).ReadAll()
+	if err != nil || !strings.HasPrefix(rows[len(rows)-1][6], "This export is incomplete") {
+		t.Errorf("the last of %d rows is no notice: %v", len(rows), err)
 	}
 }
 

@@ -98,6 +98,8 @@ func TestConsoleRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.Shows(orders+"?uncommitted=on", "aborted doubtful")
+	v.Get(orders+"/export?format=jsonl&uncommitted=on&q=doubtful").Want(200, `"aborted":true`)
+	v.Get(orders+"/export?format=csv&uncommitted=on&q=doubtful").Want(200, "doubtful,,aborted")
 	harness.ProduceRecords(t, b.Client(), &kgo.Record{Topic: "orders", Key: []byte("gone")})
 	follow = wantFound(v, follow, "0/5").Want(200, "gone tombstone", "1 new record").Link(followLink)
 	wantFound(v, follow)

@@ -49,6 +49,7 @@ type Record struct {
 	Time       time.Time
 	Key, Value Field
 	Headers    []Header
+	Aborted    bool // its transaction is known to have been aborted
 }
 
 // AppendJSON appends the record as one line. Bytes that are not UTF-8 become {"base64": "..."}. Scripts read this
@@ -66,8 +67,9 @@ func (r *Record) AppendJSON(dst []byte) []byte {
 		KeyError    string   `json:"key_error,omitempty"`
 		ValueSchema string   `json:"value_schema,omitempty"`
 		ValueError  string   `json:"value_error,omitempty"`
+		Aborted     bool     `json:"aborted,omitempty"`
 	}{r.Topic, r.Partition, r.Offset, r.Time.UTC().Format(time.RFC3339Nano), r.Key.json(), r.Value.json(),
-		append([]Header{}, r.Headers...), r.Key.Schema, r.Key.Err, r.Value.Schema, r.Value.Err})
+		append([]Header{}, r.Headers...), r.Key.Schema, r.Key.Err, r.Value.Schema, r.Value.Err, r.Aborted})
 	if err != nil {
 		panic("marshal record: " + err.Error()) // strings, numbers and decoded records always marshal
 	}

@@ -65,35 +65,24 @@ func TestOneDenialDeniesAll(t *testing.T) {
 	}
 }
 
-// TestKeyPartitionsFirst also checks that a silent leader neither blocks the other partitions nor counts as searched.
-func TestKeyPartitionsFirst(t *testing.T) {
-	key := "k"
-	for likely := search.KeyPartitions([]byte(key), 3); likely[0] != 1 || likely[1] != 1; likely = search.KeyPartitions([]byte(key), 3) {
-		key += "k"
-	}
-	for silent, want := range map[int32][]string{
-		-1: {"[0 2] remain, stalled false", "[] remain, stalled false"},
-		1:  {"[1] remain, stalled false", "[1] remain, stalled true"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			c := Client{fakeCluster(func(broker int32, _ *Query) *Report {
-				if broker == silent {
-					return nil
-				}
-				part := search.Part{Began: search.Range{Partition: broker, To: 9}, Rest: search.Range{Partition: broker}}
-				return &Report{Search: &search.Result{Parts: []search.Part{part}}}
-			})}
-			cursor := search.NewCursor([]int32{0, 1, 2}, 0, search.End, true)
-			for _, want := range want {
-				step, err := c.Search(t.Context(), search.Request{Query: "key:" + key}, cursor)
-				remain := []int32{}
-				for _, r := range cursor.Pending() {
-					remain = append(remain, r.Partition)
-				}
-				if got := fmt.Sprintf("%v remain, stalled %t", remain, step.Stalled); err != nil || got != want {
-					t.Errorf("silent broker %d: %s, %v; want %s", silent, got, err, want)
-				}
+// A silent leader neither holds back the matches of a key in other partitions nor counts as searched. The others are
+// of an older release here, which ignores the bound of a time.
+func TestSearchWithSilentAndOlderLeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Client{fakeCluster(func(broker int32, _ *Query) *Report {
+			if broker == 1 {
+				return nil
 			}
-		})
-	}
+			part := search.Part{Began: search.Range{Partition: broker, To: 9}, Rest: search.Range{Partition: broker},
+				Records: []search.Record{{Partition: broker, Time: 100 + int64(broker)}}}
+			return &Report{Search: &search.Result{Parts: []search.Part{part}}}
+		})}
+		cursor := search.NewCursor([]int32{0, 1, 2}, 0, search.End, true)
+		for _, want := range []string{"1 found, [{1 0 -1}] remain, stalled false", "0 found, [{1 0 -1}] remain, stalled true"} {
+			step, err := c.Search(t.Context(), search.Request{Query: "key:k", Matches: 5, Bounded: true, Time: 101}, cursor)
+			if got := fmt.Sprintf("%d found, %v remain, stalled %t", len(step.Records), cursor.Pending(), step.Stalled); err != nil || got != want {
+				t.Errorf("%s, %v; want %s", got, err, want)
+			}
+		}
+	})
 }

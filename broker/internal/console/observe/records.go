@@ -36,8 +36,8 @@ func (c Client) Partitions(topic string) ([]int32, error) {
 	return all, err
 }
 
-// Search runs the next step and advances the cursor, which supplies the request's ranges and direction. A search for a
-// key finishes the key's likely partitions first. Errors: ErrDenied, ErrNoTopic, those of search.Parse.
+// Search runs the next step and advances the cursor, which supplies the request's ranges and direction.
+// Errors: ErrDenied, ErrNoTopic, those of search.Parse.
 func (c Client) Search(ctx context.Context, req search.Request, cursor *search.Cursor) (Step, error) {
 	query, err := search.Parse(req.Query)
 	if err != nil {
@@ -48,20 +48,10 @@ func (c Client) Search(ctx context.Context, req search.Request, cursor *search.C
 		return Step{}, err
 	}
 	req.TopicID, req.Backward, req.Matches = cursor.TopicID, cursor.Backward, min(max(req.Matches, 1), search.MaxMatches)
-	if key, ok := query.Key(); ok && len(leaders) > 0 && !cursor.Following {
-		likely := search.KeyPartitions(key, len(leaders))
-		first := slices.DeleteFunc(cursor.Pending(), func(r search.Range) bool { return !slices.Contains(likely, r.Partition) })
-		if len(first) > 0 {
-			if step, err := c.step(ctx, req, cursor, first, leaders); err != nil || !step.Stalled {
-				return step, err
-			}
-		}
-	}
-	return c.step(ctx, req, cursor, cursor.Pending(), leaders)
-}
+	cursor.Ordered = query.ByKey() && !cursor.Following
 
-func (c Client) step(ctx context.Context, req search.Request, cursor *search.Cursor, ranges []search.Range,
-	leaders []int32) (step Step, err error) {
+	var step Step
+	ranges := cursor.Pending()
 	queries := map[int32]*Query{}
 	for _, r := range ranges {
 		if int(r.Partition) >= len(leaders) {
@@ -94,7 +84,8 @@ func (c Client) step(ctx context.Context, req search.Request, cursor *search.Cur
 			results = append(results, r.Search)
 		}
 	}
-	step.Records = cursor.Advance(results, req.Matches)
+	// A leader of an older release ignores the bound.
+	step.Records = slices.DeleteFunc(cursor.Advance(results, req.Matches), func(r search.Record) bool { return req.Excludes(r.Time) })
 	step.summarize(results, cursor)
 	failed := func(r search.Range) bool {
 		return slices.ContainsFunc(step.Failures, func(f Failure) bool { return f.Partition == r.Partition })

@@ -15,8 +15,12 @@ type Range struct {
 // Bounds of a Range that the leader resolves.
 const (
 	End    = -1 // the last stable offset, or the high watermark if Request.Uncommitted is set
-	AtTime = -2 // the first record at or after Request.Time, or else End
+	AtTime = -2 // the first record at or after Request.Time, or else End; see also Request.Bounded
 )
+
+// lateOffsets is how far beyond AtTime a Bounded backward search begins. Concurrent producers disorder timestamps over
+// fewer offsets than this, so their records appear in place.
+const lateOffsets = 10_000
 
 func (r Range) resolved() bool { return r.From >= 0 && r.To >= 0 }
 
@@ -38,10 +42,14 @@ type Request struct {
 	Backward    bool    `json:"Backward"`    // newest first
 	Uncommitted bool    `json:"Uncommitted"` // include open and aborted transactions
 	Time        int64   `json:"Time"`        // for AtTime, in Unix milliseconds
+	Bounded     bool    `json:"Bounded"`     // only records at or after Time match, or those before it if Backward
 	Matches     int     `json:"Matches"`     // the most to return
 	FieldBytes  int     `json:"FieldBytes"`  // keys, values and a record's headers are each truncated to this
 	Ranges      []Range `json:"Ranges"`
 }
+
+// Excludes reports whether a timestamp is outside the request's bound.
+func (r *Request) Excludes(ms int64) bool { return r.Bounded && (ms < r.Time) != r.Backward }
 
 // Result is the outcome of a Request.
 type Result struct {
@@ -56,6 +64,7 @@ type Result struct {
 // Part is the outcome for one partition.
 type Part struct {
 	Began   Range    `json:"Began"`   // the requested range, resolved and limited to the log
+	AtEnd   bool     `json:"AtEnd"`   // Began reaches the end of the log
 	Rest    Range    `json:"Rest"`    // what remains of it
 	Time    int64    `json:"Time"`    // the timestamp that the scan has reached, in Unix milliseconds; 0: none
 	Records []Record `json:"Records"` // in the order of the scan

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -98,14 +99,9 @@ func Parse(text string) (*Query, error) {
 // Empty reports whether the query matches every record.
 func (q *Query) Empty() bool { return len(q.terms) == 0 }
 
-// Key returns the key that every match has, if the query names one.
-func (q *Query) Key() ([]byte, bool) {
-	for _, t := range q.terms {
-		if t.kind == keyTerm {
-			return t.text, true
-		}
-	}
-	return nil, false
+// ByKey reports whether the query names a key.
+func (q *Query) ByKey() bool {
+	return slices.ContainsFunc(q.terms, func(t term) bool { return t.kind == keyTerm })
 }
 
 const spaces = " \t\r\n"

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const order = ` {"id": 9223372036854775807, "note":"a \"quoted\" }, text\\", "status":"FAILED", "total":12.50, "zip":"007",
@@ -205,8 +204,9 @@ func FuzzDecimal(f *testing.F) {
 }
 
 func FuzzCursor(f *testing.F) {
-	f.Add((&Cursor{TopicID: "id", Backward: true, Bytes: 7, Parts: []Position{{Range{0, 1, 1<<63 - 1}, 5}, {Range{3, AtTime, End}, End}}}).String())
-	f.Add("AAAAAP8")
+	f.Add((&Cursor{TopicID: "id", Backward: true, Bytes: 7, Parts: []Position{
+		{Range: Range{0, 1, 1<<63 - 1}, Origin: 5, Time: 9, Deferred: true}, {Range: Range{3, AtTime, End}, Origin: End}}}).String())
+	f.Add(cursorVersion + "AAAAAP8")
 	f.Fuzz(func(t *testing.T, text string) {
 		if c, err := ParseCursor(text); err == nil {
 			if again, err := ParseCursor(c.String()); err != nil || again.String() != c.String() {
@@ -214,14 +214,4 @@ func FuzzCursor(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestKeyPartitions(t *testing.T) {
-	client := kgo.StickyKeyPartitioner(nil).ForTopic("t")
-	for n := range 12 {
-		key := []byte("order-4711-x")[:n+1]
-		if got, want := KeyPartitions(key, 97)[0], client.Partition(&kgo.Record{Key: key}, 97); int(got) != want {
-			t.Errorf("%s: partition %d, but franz-go chooses %d", key, got, want)
-		}
-	}
 }

@@ -104,7 +104,7 @@ func (s *Scanner) Scan(ctx context.Context, req Request) (_ *Result, err error) 
 		had := len(p.Records)
 		p.fail(s.scanChunk(p))
 		if len(p.Records) > had {
-			best = merge(parts, req.Matches, req.Backward)
+			best = merge(parts, req.Matches, req.Backward, false)
 		}
 		if s.checkLimits(); s.expired {
 			break
@@ -137,6 +137,9 @@ func (s *Scanner) resolve(p *partScan) (err error) {
 			if at, err = p.log.OffsetForTime(s.req.Time); err != nil {
 				return err
 			}
+			if at >= 0 && s.req.Bounded && s.req.Backward {
+				at += lateOffsets
+			}
 		}
 		if at < 0 {
 			at = p.end
@@ -144,7 +147,7 @@ func (s *Scanner) resolve(p *partScan) (err error) {
 		*bound = int64(max(min(at, p.end), start))
 	}
 	r.From = min(r.From, r.To)
-	p.Began, p.Rest = r, r
+	p.Began, p.Rest, p.AtEnd = r, r, r.To >= int64(p.end)
 	return nil
 }
 
@@ -415,9 +418,11 @@ func (s *Scanner) matchViews(p *partScan, aborted bool) bool {
 			}
 			return decoded
 		}
-		if (len(r.Key)+len(r.Value))*s.query.instructions > maxRecordWork {
+		switch {
+		case s.req.Excludes(r.Timestamp):
+		case (len(r.Key)+len(r.Value))*s.query.instructions > maxRecordWork:
 			p.Skipped = append(p.Skipped, Range{p.Rest.Partition, int64(r.Offset), int64(r.Offset) + 1})
-		} else if s.query.Match(r.Key, r.Value, headers, s.Decoder) {
+		case s.query.Match(r.Key, r.Value, headers, s.Decoder):
 			p.Records = append(p.Records, s.copyRecord(p.Rest.Partition, r, aborted))
 		}
 		p.Time = r.Timestamp

@@ -251,13 +251,90 @@ func TestPagesAreOrderedByTime(t *testing.T) {
 			{NewCursor([]int32{1}, 99, End, false), []string{""}},
 		} {
 			var pages []string
+			first := c.cursor.Parts[0]
+			req := Request{Matches: 3, Time: 105, Bounded: first.From == AtTime || first.To == AtTime}
 			for len(c.cursor.Pending()) > 0 {
-				pages = append(pages, offsetsOf(step(t, scannerOf(logs), Request{Matches: 3, Time: 105}, c.cursor, split)))
+				pages = append(pages, offsetsOf(step(t, scannerOf(logs), req, c.cursor, split)))
 			}
 			if !slices.Equal(pages, c.pages) {
 				t.Errorf("split %t: got %q, want %q", split, pages, c.pages)
 			}
 		}
+	}
+}
+
+// TestTimeBoundsTimestamps checks S6 on a log whose timestamps are disordered, both nearby and beyond lateOffsets.
+func TestTimeBoundsTimestamps(t *testing.T) {
+	logs := openLogs(t, engine.Options{}, 1, 64<<10)
+	l := logs[0]
+	for _, at := range []int64{100, 300, 200, 400} {
+		l.put(at, batch.None, "v")
+	}
+	for range 3 * lateOffsets / 100 {
+		l.put(500, batch.None, slices.Repeat([]string{"filler"}, 100)...)
+	}
+	for _, at := range []int64{150, 900, 600, 950} {
+		l.put(at, batch.LZ4, "v")
+	}
+	l.flush()
+	search := func(c *Cursor, ms int64) (found string) {
+		var all []Record
+		for len(c.Pending()) > 0 {
+			all = append(all, step(t, scannerOf(logs), Request{Query: "v", Matches: 2, Bounded: true, Time: ms}, c, false)...)
+		}
+		return offsetsOf(all)
+	}
+
+	backward := NewCursor([]int32{0}, 0, AtTime, true)
+	if got := search(backward, 201); got != "0@2 0@0 0@30004" {
+		t.Errorf("before 201: %s", got)
+	}
+	covered, _ := backward.Covered(backward.Parts[0])
+	if searched, _, _ := backward.Progress(); searched != int64(l.next) || covered != (Range{0, 0, int64(l.next)}) {
+		t.Errorf("searched %d offsets, %+v", searched, covered)
+	}
+	if got := search(NewCursor([]int32{0}, AtTime, End, false), 300); got != "0@1 0@3 0@30005 0@30006 0@30007" {
+		t.Errorf("since 300: %s", got)
+	}
+	recent := NewCursor([]int32{0}, AtTime, End, false)
+	if got := search(recent, 900); got != "0@30005 0@30007" || recent.Bytes > 100 {
+		t.Errorf("since 900: %s, in %d bytes", got, recent.Bytes)
+	}
+}
+
+// TestOrderedAcrossSteps checks S5 with steps so small that each reads one chunk of one partition.
+func TestOrderedAcrossSteps(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testenv.Seed(0), 0))
+	logs := openLogs(t, engine.Options{}, 3, 0)
+	var want []int64
+	for at := int64(1); at <= 300; at++ {
+		if rng.IntN(10) > 0 {
+			logs[rng.IntN(2)].put(at, batch.None, strings.Repeat("x", 10_000))
+			continue
+		}
+		logs[rng.IntN(3)].put(at, batch.None, "v")
+		logs[rng.IntN(3)].put(at, batch.None, "v")
+		want = append(want, at, at)
+	}
+	for _, l := range logs {
+		l.flush()
+	}
+	for _, backward := range []bool{false, true} {
+		for _, split := range []bool{false, true} {
+			s, c := scannerOf(logs), NewCursor([]int32{0, 1, 2}, 0, End, backward)
+			s.ReadBytes = 1
+			var got []int64
+			for steps := 0; len(c.Pending()) > 0 && steps < 5000; steps++ {
+				c.Ordered = true
+				for _, r := range step(t, s, Request{Query: "v", Matches: 5}, c, split) {
+					got = append(got, r.Time)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("backward %t, split %t:\n got %v\nwant %v", backward, split, got, want)
+			}
+		}
+		slices.Reverse(want)
 	}
 }
 

@@ -21,31 +21,40 @@ const (
 	exportTime       = requestTimeout / 2 // after it, no further step starts
 )
 
-// exportRecords sends the matches of a search as JSON lines or CSV. If a limit ends it early, the file's name says so.
+// exportRecords sends the matches of a search as JSON lines or CSV. Its last lines say what it lacks, if anything.
 func exportRecords(r *request) (any, error) {
 	return r.download(func() (*attachment, error) {
 		file := &attachment{contentType: "application/jsonl"}
 		format, write := r.Param("format"), func(record *content.Record) { file.body = record.AppendJSON(file.body) }
+		note := func(text string) { file.body = fmt.Appendf(file.body, "{\"notice\":%q}\n", text) }
 		if format == "csv" {
 			file.contentType, file.body = "text/csv; charset=utf-8", []byte(csvHeading)
 			write = func(record *content.Record) { file.body = appendCSV(file.body, record) }
+			note = func(text string) { file.body = fmt.Appendf(file.body, ",,,,,,%q\n", text) }
 		} else if format != "jsonl" {
 			return nil, invalid("The format must be `jsonl` or `csv`.")
 		}
-		n, complete, err := r.export(func(record *content.Record) bool { write(record); return len(file.body) < maxExportBytes })
+		s, err := r.newSearch()
+		if err != nil {
+			return nil, err
+		}
+
+		n, complete, err := r.export(s, func(record *content.Record) bool { write(record); return len(file.body) < maxExportBytes })
+		if s.cursor.Undecoded {
+			note(undecodedNotice)
+		}
 		if file.name = r.PathValue("topic") + "." + format; !complete {
 			file.name = fmt.Sprintf("%s-first-%d.%s", r.PathValue("topic"), n, format)
+			note(fmt.Sprintf("This export is incomplete: it stopped after %s, at its limit of %s records, %s or %s. "+
+				"The command under Query syntax has no limit.", plural(n, "record"), formatCount(maxExportRecords),
+				formatBytes(maxExportBytes), formatDuration(exportTime)))
 		}
 		return file, err
 	})
 }
 
 // export passes whole records to write, until that reports that it has no more room.
-func (r *request) export(write func(*content.Record) (room bool)) (n int, complete bool, err error) {
-	s, err := r.newSearch()
-	if err != nil {
-		return 0, false, err
-	}
+func (r *request) export(s recordSearch, write func(*content.Record) (room bool)) (n int, complete bool, err error) {
 	s.request.Matches, s.request.FieldBytes = search.MaxMatches, search.MaxFieldBytes/(search.MaxMatches*search.MaxMatches)
 	for deadline := time.Now().Add(exportTime); len(s.cursor.Pending()) > 0; {
 		step, err := r.observer().Search(r.ctx, s.request, s.cursor)
@@ -106,7 +115,7 @@ func (r *request) wholeRecord(m search.Record) (_ *content.Record, err error) {
 	}
 	asStored := func(data []byte) content.Field { return content.Field{Data: data} }
 	out := &content.Record{Topic: r.PathValue("topic"), Partition: m.Partition, Offset: m.Offset, Time: time.UnixMilli(m.Time),
-		Key: field(m.Key, content.KeyField), Value: field(m.Value, asStored)}
+		Key: field(m.Key, content.KeyField), Value: field(m.Value, asStored), Aborted: m.Aborted}
 	for _, h := range m.Headers {
 		out.Headers = append(out.Headers, content.Header{Key: string(h.Name), Value: field(h.Value, asStored).Data})
 	}
@@ -114,16 +123,23 @@ func (r *request) wholeRecord(m search.Record) (_ *content.Record, err error) {
 }
 
 // csvHeading starts with a byte order mark, without which Excel does not read UTF-8.
-const csvHeading = "\ufefftime,partition,offset,key,value,headers\n"
+const csvHeading = "\ufefftime,partition,offset,key,value,headers,notes\n"
 
 func appendCSV(dst []byte, r *content.Record) []byte {
-	var headers []string
+	var headers, notes []string
+	if r.Aborted {
+		notes = append(notes, "aborted")
+	}
+	if r.Value.Data == nil {
+		notes = append(notes, "tombstone")
+	}
 	for _, h := range r.Headers {
 		headers = append(headers, h.Key+"="+cellText(content.Field{Data: h.Value}))
 	}
 	out := bytes.NewBuffer(dst)
 	_ = csv.NewWriter(out).WriteAll([][]string{{r.Time.UTC().Format(preciseTime), fmt.Sprint(r.Partition), fmt.Sprint(r.Offset),
-		asText(cellText(r.Key)), asText(cellText(r.Value)), asText(strings.Join(headers, "\n"))}}) // a bytes.Buffer cannot fail
+		asText(cellText(r.Key)), asText(cellText(r.Value)), asText(strings.Join(headers, "\n")),
+		strings.Join(notes, " ")}}) // a bytes.Buffer cannot fail
 	return out.Bytes()
 }
 

@@ -77,6 +77,9 @@ func (l *recordList) search(r *request) (err error) {
 	if req.Matches = pageRecords - l.Found%pageRecords; l.Cursor.Following {
 		req.Matches = pageRecords
 	}
+	if l.Cursor.Following && r.Param("partition") == "" {
+		l.Cursor.Extend(s.partitions)
+	}
 	if l.Step, err = r.observer().Search(r.ctx, req, l.Cursor); err != nil {
 		return err
 	}
@@ -90,6 +93,13 @@ func (l *recordList) search(r *request) (err error) {
 	l.summarize()
 	return l.link(r, len(l.Rows) == req.Matches)
 }
+
+// undecodedNotice explains search.Cursor.Undecoded.
+const undecodedNotice = "Some records could not be decoded, and count only as bytes: their schema was deleted or is unknown, " +
+	"you may not read it, they do not match it, or the schema registry is unavailable."
+
+// UndecodedNotice returns undecodedNotice.
+func (*recordList) UndecodedNotice() string { return undecodedNotice }
 
 // ExportURL returns the URL that downloads the search's matches.
 func (r *request) ExportURL(format string) string {

@@ -49,9 +49,9 @@ func (r *request) newSearch() (s recordSearch, err error) {
 		from = search.End
 	case at.Kind == admin.AtEnd:
 	case at.Kind == admin.AtTime && backward:
-		to, s.request.Time = search.AtTime, at.Time.UnixMilli()+1
+		to, s.request.Time, s.request.Bounded = search.AtTime, at.Time.UnixMilli()+1, true
 	case at.Kind == admin.AtTime:
-		from, s.request.Time = search.AtTime, at.Time.UnixMilli()
+		from, s.request.Time, s.request.Bounded = search.AtTime, at.Time.UnixMilli(), true
 	case backward:
 		to = max(at.Offset+1, at.Offset) // it may overflow
 	default:
@@ -84,13 +84,15 @@ func (s *recordSearch) direction() string {
 	if s.start.Kind == admin.AtTime {
 		at = s.start.Time.UTC().Format(preciseTime) + " UTC"
 	}
-	if s.cursor.Backward {
+	if s.cursor.Backward && s.request.Bounded {
+		return "From " + at + " back to older records; any that were written much later come last. Choose Oldest first for those since then."
+	} else if s.cursor.Backward {
 		return "From " + at + " back to older records. Choose Oldest first for those since then."
 	}
 	return "From " + at + " on."
 }
 
-// command returns the command that prints the same records, oldest first. decode says that some have a schema.
+// command returns the command that prints the same records. decode says that some have a schema.
 func (s *recordSearch) command(r *request, decode bool) string {
 	from, until := "start", ""
 	switch at := s.start; {
@@ -101,7 +103,7 @@ func (s *recordSearch) command(r *request, decode bool) string {
 	case at.Kind == admin.AtTime && s.cursor.Backward:
 		until = time.UnixMilli(s.request.Time).UTC().Format(time.RFC3339Nano)
 	case at.Kind == admin.AtTime:
-		from = time.UnixMilli(s.request.Time).UTC().Format(time.RFC3339Nano)
+		from, until = time.UnixMilli(s.request.Time).UTC().Format(time.RFC3339Nano), "end" // --from alone only seeks
 	case s.cursor.Backward:
 		until = fmt.Sprint(max(at.Offset+1, at.Offset))
 	default:
