@@ -7,6 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordination/group/consumer"
 	"github.com/streambus/streambus/broker/internal/coordination/group/share"
 	"github.com/streambus/streambus/broker/internal/coordination/share/state"
+	"github.com/streambus/streambus/broker/internal/coordination/share/window"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -30,10 +31,11 @@ type InspectedMember struct {
 // share group it is the start offset, without times.
 type TimedOffset struct {
 	Committed
-	Finished       int64        // of a share group: the offsets above the start offset that need no delivery
-	Retrying, Dead int64        // of a share group: see share.Offset
-	Lost           int64        // likewise
-	Status         state.Status // likewise
+	Finished       int64           // of a share group: the offsets above the start offset that need no delivery
+	Retrying, Dead int64           // of a share group: see share.Offset
+	Lost           int64           // likewise
+	Failures       window.Failures // likewise
+	Status         state.Status    // likewise
 	At, Changed    time.Time
 }
 
@@ -110,7 +112,7 @@ func shareOffsets(g *share.Group, image *consumer.Image) (all []TimedOffset) {
 		if name, exists := image.Name(o.Topic); exists && o.Start != share.Unresolved {
 			at := Committed{TopicPartition: TopicPartition{name, o.Partition}, Offset: batch.Offset(o.Start)}
 			all = append(all, TimedOffset{Committed: at, Finished: o.Finished, Retrying: o.Retrying, Dead: o.Dead,
-				Lost: o.Lost, Status: o.Status})
+				Lost: o.Lost, Failures: o.Failures, Status: o.Status})
 		}
 	}
 	return all

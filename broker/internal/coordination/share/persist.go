@@ -139,7 +139,8 @@ func (p *sharePartition) persist() {
 
 func (p *sharePartition) snapshot(w *window.Window) state.State {
 	return state.State{LogEpoch: int32(p.log.epoch()), Start: int64(w.Start()), Finished: w.Counts().Done,
-		Lost: p.lost + w.Events.Trimmed, Runs: w.Encode()}
+		Lost: p.lost + w.Events.Trimmed, Runs: w.Encode(),
+		DeadLetters: w.Failures.DeadLetters, Dropped: w.Failures.Dropped, LastDropped: w.Failures.LastDropped}
 }
 
 // refused drops p after a failed Save. Its sessions open it again if this broker is still the leader.
@@ -218,6 +219,7 @@ func (p *sharePartition) open() (last state.Save, err error) {
 		return last, errors.Join(err, errors.New("after a rollback, upgrade this broker again; otherwise reset the group "+
 			"to its start offset, which repeats finished records but skips none"))
 	}
+	w.Failures = window.Failures{DeadLetters: got.DeadLetters, Dropped: got.Dropped, LastDropped: got.LastDropped}
 	end, err := p.log.survivingEnd(p.ctx, batch.Epoch(got.LogEpoch), w)
 	if err != nil {
 		return last, err

@@ -39,6 +39,10 @@ type ShareState struct {
 	Finished int64  `json:"Finished,omitempty"`
 	Lost     int64  `json:"Lost,omitempty"`
 	Runs     []byte `json:"Runs,omitempty"`
+
+	DeadLetters int64 `json:"DeadLetters,omitempty"`
+	Dropped     int64 `json:"Dropped,omitempty"`
+	LastDropped int64 `json:"LastDropped,omitempty"`
 }
 
 // ShareOpen opens a share partition for its leader.

@@ -43,6 +43,8 @@ type ShareStateValue struct {
 	Lost        int64 // a tagged field, which earlier releases skip
 	// Binding is tagged too. It is the leader epoch in which Start was reset, plus one; -1 if Start was beyond the log.
 	Binding int32
+
+	DeadLetters, Dropped, LastDropped int64 // together one tagged field
 }
 
 func (*ShareStateValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
@@ -55,5 +57,10 @@ func (v *ShareStateValue) visit(c *codec, _ int16) {
 	c.i64(&v.Start)
 	c.i64(&v.Finished)
 	c.bytes(&v.Runs)
-	c.tags(tag{0, v.Lost != 0, func(c *codec) { c.i64(&v.Lost) }}, tag{1, v.Binding != 0, func(c *codec) { c.i32(&v.Binding) }})
+	c.tags(tag{0, v.Lost != 0, func(c *codec) { c.i64(&v.Lost) }}, tag{1, v.Binding != 0, func(c *codec) { c.i32(&v.Binding) }},
+		tag{2, v.DeadLetters != 0 || v.Dropped != 0 || v.LastDropped != 0, func(c *codec) {
+			c.i64(&v.DeadLetters)
+			c.i64(&v.Dropped)
+			c.i64(&v.LastDropped)
+		}})
 }

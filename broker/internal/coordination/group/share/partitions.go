@@ -74,7 +74,7 @@ func (p *Partitions) Open(o state.Open, token state.Token) (state.Opened, consum
 		v.Start, v.LogEpoch = max(o.Start, 0), o.LeaderEpoch
 	}
 	opened := state.Opened{Token: token, State: state.State{LogEpoch: v.LogEpoch, Start: v.Start, Finished: v.Finished,
-		Lost: v.Lost, Runs: v.Runs}}
+		Lost: v.Lost, Runs: v.Runs, DeadLetters: v.DeadLetters, Dropped: v.Dropped, LastDropped: v.LastDropped}}
 	return opened, p.put(o.Topic, o.Partition, v), nil
 }
 
@@ -91,6 +91,7 @@ func (p *Partitions) Save(s state.Save) (consumer.Record, error) {
 	v := *was
 	if s.Sequence > v.Sequence {
 		v.Sequence, v.LogEpoch, v.Start, v.Finished, v.Lost, v.Runs = s.Sequence, s.LogEpoch, s.Start, s.Finished, s.Lost, s.Runs
+		v.DeadLetters, v.Dropped, v.LastDropped = s.DeadLetters, s.Dropped, s.LastDropped
 		v.Binding = 0
 	}
 	return p.put(s.Topic, s.Partition, v), nil
@@ -104,8 +105,9 @@ type Offset struct {
 	LeaderEpoch int32 // the latest in which the share partition was opened, or -1
 	Binding     int32 // of a reset; see record.ShareStateValue
 
-	Retrying, Dead int64        // the numbers of offsets that wait for another attempt, and for their dead letters
-	Lost           int64        // see state.State
+	Retrying, Dead int64 // the numbers of offsets that wait for another attempt, and for their dead letters
+	Lost           int64 // see state.State
+	Failures       window.Failures
 	Status         state.Status // the leader's latest, if Group.Offsets knows one
 }
 
@@ -115,7 +117,8 @@ func (p *Partitions) Offsets() (all []Offset) {
 		for _, i := range slices.Sorted(maps.Keys(p.byTopic[topic])) {
 			v := p.byTopic[topic][i]
 			o := Offset{TopicPartition: consumer.TopicPartition{Topic: topic, Partition: i},
-				Start: v.Start, Finished: v.Finished, LeaderEpoch: v.LeaderEpoch, Lost: v.Lost}
+				Start: v.Start, Finished: v.Finished, LeaderEpoch: v.LeaderEpoch, Lost: v.Lost,
+				Failures: window.Failures{DeadLetters: v.DeadLetters, Dropped: v.Dropped, LastDropped: v.LastDropped}}
 			o.Retrying, o.Dead = window.Failed(v.Runs)
 			all = append(all, o)
 		}

@@ -36,6 +36,8 @@ type State struct {
 	Finished int64  // the number of finished offsets above Start, which do not count as lag
 	Lost     int64  // the number of offsets that were deleted before they were finished, since the last reset
 	Runs     []byte // the offsets from Start on, as package window encodes them; immutable; empty if there are none
+
+	DeadLetters, Dropped, LastDropped int64 // window.Failures, since the last reset
 }
 
 // Token identifies one Open.

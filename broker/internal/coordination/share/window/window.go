@@ -100,10 +100,19 @@ type Events struct {
 	Trimmed      int64 // deleted from the log before they were finished
 }
 
+// Failures counts the offsets that were rejected or reached the delivery limit.
+type Failures struct {
+	DeadLetters int64 // while the group had a dead-letter topic
+	Dropped     int64 // while it had none
+	LastDropped int64 // the offset that was dropped last
+}
+
 // Window is the state of a share partition. It is not safe for concurrent use.
 type Window struct {
 	// Events accumulates until the caller resets it.
 	Events Events
+	// Failures accumulates. The caller stores and restores it.
+	Failures Failures
 
 	start  batch.Offset
 	runs   []Run
@@ -234,7 +243,10 @@ func (w *Window) release(r *Run, p *Policy, due, now time.Time) {
 
 func (w *Window) reject(r *Run, p *Policy, cause State) {
 	r.State, r.Owner, r.Due, r.Blocked = cause, 0, time.Time{}, false
-	if !p.DeadLetters {
+	if p.DeadLetters {
+		w.Failures.DeadLetters += r.Len()
+	} else {
+		w.Failures.Dropped, w.Failures.LastDropped = w.Failures.Dropped+r.Len(), int64(r.Next-1)
 		r.finish()
 	}
 	w.version++
