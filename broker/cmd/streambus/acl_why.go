@@ -15,11 +15,12 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 )
 
-// decision is the authorization result for one principal.
+// decision is the authorization result for one principal at some addresses.
 type decision struct {
 	Principal string `json:"principal"`
 	Allowed   bool   `json:"allowed"`
 	Why       string `json:"why"`
+	Host      string `json:"host"` // * for all that no other row of the principal names
 }
 
 func aclWhy(r *remote) *cobra.Command {
@@ -30,6 +31,8 @@ func aclWhy(r *remote) *cobra.Command {
 		Short: "Show whether a user is authorized for an operation, and which ACL decides", Args: cobra.RangeArgs(2, 3),
 		Long: `Show whether a user is authorized for an operation on a topic, a group, a transactional ID or the cluster, and which ACL
 decides. The user * lists every principal named in an ACL or in super.users, and all others as User:*.
+
+Clients describe a resource before they read or write it, so an ACL that denies Describe also decides those operations.
 
 Only a user's token knows its groups, so name them with --member-of.`,
 		Example: `  streambus acl why alice write orders
@@ -56,7 +59,7 @@ Only a user's token knows its groups, so name them with --member-of.`,
 		return printRows(c, r.format, all)
 	})
 	f := c.Flags()
-	f.StringVar(&u.host, "host", "", "client IP `ADDRESS`; without it, ACLs for specific addresses and CIDR ranges are ignored")
+	f.StringVar(&u.host, "host", "", "client IP `ADDRESS`; without it, each address or range that has its own ACL gets a row")
 	f.StringArrayVar(&memberOf, "member-of", nil, "a `GROUP` in the user's token; repeatable")
 	f.StringVar(&u.group, "group", "", "check the group `NAME` instead of a topic")
 	f.StringVar(&u.transactionalID, "transactional-id", "", "check the transactional `ID` instead of a topic")
@@ -100,12 +103,12 @@ func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user string, gro
 	if user != acl.AllUsers {
 		known = []string{user}
 	}
-	all = make([]decision, len(known))
-	for i, p := range known {
-		v := set.Explain(p, host, op, on[0], name, groups...)
-		all[i] = decision{p, v.Allowed, v.String()}
-		if !v.Allowed && v.Rule == nil {
-			remedy = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v)
+	for _, p := range known {
+		for _, v := range set.Check(p, host, op, on[0], name, groups...) {
+			all = append(all, decision{p, v.Allowed, v.String(), v.Host})
+			if !v.Allowed && v.Rule == nil {
+				remedy = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v.Decision)
+			}
 		}
 	}
 	return all, remedy, nil
