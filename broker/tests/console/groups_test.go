@@ -71,7 +71,7 @@ func TestConsoleDiagnosesGroups(t *testing.T) {
 	v.Shows("/console/group?name=blocked", "blocked at offset 1 by a transaction that has been open for 1h")
 	v.Shows("/console/group?name=done", "has consumed every record", "Lag 1 ", "Behind 0s") // only the marker is left
 	v.Shows("/console/group?name=throttled", "A fetch quota throttles throttled-1")
-	v.Shows("/console/group?name=queue", "Share group", "no members, and its lag is 1 record", "Dead letters pending")
+	v.Shows("/console/group?name=queue", "Share group", "no members, and its lag is 1 record", "Dead Dropped")
 	reset := harness.FormURL("reset-offsets", "group", "queue")
 	plan := regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(v.Post(reset, "to", "start").Want(http.StatusOK).HTML)
 	v.Post(reset, "to", "start", "plan", html.UnescapeString(plan[1])).Want(http.StatusSeeOther)

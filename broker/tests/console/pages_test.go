@@ -134,7 +134,7 @@ func TestConsoleForms(t *testing.T) {
 		v.Post(harness.FormURL("trim-topic", "topic", "again", "id", old), "confirm", "again", "before", "end").Want(409)
 		v.Post(harness.FormURL("topic-setting", "topic", "again", "id", old, "key", "retention.ms"), "value", "1").Want(409)
 		v.Post(reset, "to", "end", "plan", plan).Want(409)
-		v.Get("/console/topics/again/partitions").Want(200, "Records 1 ")
+		v.Get("/console/topics/again/partitions").Want(200, "Offsets 1 ")
 	})
 
 	t.Run("produce preserves each byte", func(t *testing.T) {
@@ -260,10 +260,10 @@ func TestConsoleTotals(t *testing.T) {
 	sizes, err := b.Root.PartitionSizes(t.Context())
 	harness.Must(t, err)
 	for _, tab := range []string{"", "/partitions", "/groups", "/schema", "/settings", "/access"} {
-		v.Get("/console/topics/orders"+tab).Want(http.StatusOK, fmt.Sprintf("3 records · %d B · 1 partition ·", sizes["orders"][0]))
+		v.Get("/console/topics/orders"+tab).Want(http.StatusOK, fmt.Sprintf("3 offsets · %d B · 1 partition ·", sizes["orders"][0]))
 	}
 	// The size needs a permission on the cluster.
-	b.Login("reader", "allow read topic orders").Get("/console/topics/orders").Want(http.StatusOK, "3 records · 1 partition ·")
+	b.Login("reader", "allow read topic orders").Get("/console/topics/orders").Want(http.StatusOK, "3 offsets · 1 partition ·")
 }
 
 func TestConsoleInCluster(t *testing.T) {
@@ -282,7 +282,7 @@ func TestConsoleInCluster(t *testing.T) {
 		}
 	}
 	for _, b := range c.Brokers {
-		shows(b.Visitor(), "/console/topics/orders/partitions", "Records 3 ", "Broker 1", "Broker 2", "Broker 3")
+		shows(b.Visitor(), "/console/topics/orders/partitions", "Offsets 3 ", "Broker 1", "Broker 2", "Broker 3")
 	}
 	shows(v, "/console/", "3 of 3 brokers online")
 

@@ -22,6 +22,9 @@ type Conn struct {
 	Requests, Work    atomic.Int64         // since TakeLoad; Work is in nanoseconds
 	Throttled         atomic.Int64         // nanoseconds in total
 	FetchThrottled    atomic.Int64         // Unix nanoseconds at which its last fetch throttling ends
+
+	left   string // the group that it left last; Connections.mu guards it and leftAt
+	leftAt time.Time
 }
 
 // maxConnectionRows bounds a broker's list of clients.
@@ -31,6 +34,7 @@ const maxConnectionRows = 2000
 type Connections struct {
 	mu    sync.Mutex
 	open  map[*Conn]time.Time
+	left  map[string]*Conn // by group: the open connection over which a member last left it
 	loads loads
 }
 
@@ -39,7 +43,7 @@ func (s *Connections) Add(c *Conn, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
-		s.open = map[*Conn]time.Time{}
+		s.open, s.left = map[*Conn]time.Time{}, map[string]*Conn{}
 	}
 	s.open[c] = now
 }
@@ -49,6 +53,34 @@ func (s *Connections) Remove(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.open, c)
+	if s.left[c.left] == c {
+		delete(s.left, c.left)
+	}
+}
+
+// Left notes that a member has left a group over a connection.
+func (s *Connections) Left(c *Conn, group string, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.left[c.left] == c {
+		delete(s.left, c.left)
+	}
+	if _, open := s.open[c]; open {
+		s.left[group], c.left, c.leftAt = c, group, now
+	}
+}
+
+// Lingering returns the client that last left a group, if it did so since a time and is still connected. A consumer that
+// shuts down disconnects. Most clients give no reason for leaving, so this is the only sign of one that stopped polling.
+func (s *Connections) Lingering(group string, since time.Time) *Consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.left[group]
+	if c == nil || c.leftAt.Before(since) {
+		return nil
+	}
+	peer := c.Peer.Load()
+	return &Consumer{peer.ClientID, peer.Host}
 }
 
 // Len returns the number of connections.

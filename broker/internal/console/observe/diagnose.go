@@ -16,6 +16,7 @@ type Cause string
 const (
 	DeadLetters     Cause = "dead letters"
 	Abandoned       Cause = "abandoned"
+	NotPolling      Cause = "not polling"
 	NoMembers       Cause = "no members"
 	Rebalancing     Cause = "rebalancing"
 	Unassigned      Cause = "unassigned"
@@ -29,6 +30,7 @@ const (
 	TooSlow         Cause = "too slow"
 	CatchingUp      Cause = "catching up"
 	Lagging         Cause = "lagging"
+	FailedJobs      Cause = "failed jobs"
 	UpToDate        Cause = "up to date"
 )
 
@@ -59,7 +61,15 @@ func Diagnose(g *Group) Diagnosis {
 			return *d
 		}
 	}
-	return trend(g)
+	d := trend(g)
+	var failed int64
+	for _, p := range g.Partitions {
+		failed += p.DeadLetters + p.Dropped + p.Lost
+	}
+	if d.Cause == UpToDate && failed > 0 {
+		d.Cause, d.Text = FailedJobs, fmt.Sprintf("The queue is keeping up, but %s of its jobs did not succeed.", humanize.Count(failed))
+	}
+	return d
 }
 
 // worst returns the partition that is furthest behind among those for which is holds, or nil, and their number.
@@ -115,13 +125,20 @@ func noMembers(g *Group) *Diagnosis {
 	if !g.Share && committing > 0 && (g.Out >= 1 || g.Out > 0 && p.Behind < stuckAfter) {
 		return nil
 	}
+	if c := g.Lingering; c != nil {
+		return &Diagnosis{Cause: NotPolling, Problem: true, Record: p.record(),
+			Text: fmt.Sprintf("Consumer %s (%s) has left the group but is still connected, as one does that exceeds max.poll.interval.ms.",
+				c.ClientID, c.Host),
+			Advice: "Unless it has unsubscribed, it hangs on this record or one soon after it, and rejoins when it polls again. Check its " +
+				"log. If it is only slow, raise max.poll.interval.ms or lower max.poll.records."}
+	}
 	if throwaway.MatchString(g.ID) {
 		return &Diagnosis{Cause: Abandoned, Text: "The group has no members, and its name looks generated for a single use.",
 			Advice: "Its offsets expire after offsets.retention.minutes. You can delete it now."}
 	}
 	return &Diagnosis{Cause: NoMembers, Problem: true, Record: p.record(),
 		Text: fmt.Sprintf("The group has no members, and its lag is %s.", records(g.Lag)),
-		Advice: "Start its consumers. If they are running, look for them among the refused clients. " +
+		Advice: "Start its consumers. If they are running, they may hang beyond max.poll.interval.ms, or be among the refused clients. " +
 			"If the group is no longer needed, delete it."}
 }
 

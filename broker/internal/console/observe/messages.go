@@ -82,12 +82,13 @@ type GroupReport struct {
 	State      string        `json:"State"` // Kafka's name
 	Share      bool          `json:"Share"` // a share group: Commits has its start offsets, without times
 	Members    []Member      `json:"Members"`
-	Commits    []Commit      `json:"Commits"`    // sorted; they include assigned partitions without a committed offset
-	Rebalances []Rebalance   `json:"Rebalances"` // the latest, oldest first
-	History    Series        `json:"History"`    // of the lag, in records
-	In         float64       `json:"In"`         // records per second appended to its partitions, over Period
-	Out        float64       `json:"Out"`        // records per second committed, over Period
-	Period     time.Duration `json:"Period"`     // up to a minute; 0: the rates are unknown
+	Commits    []Commit      `json:"Commits"`            // sorted; they include assigned partitions without a committed offset
+	Rebalances []Rebalance   `json:"Rebalances"`         // the latest, oldest first
+	History    Series        `json:"History"`            // of the lag, in records
+	In         float64       `json:"In"`                 // records per second appended to its partitions, over Period
+	Out        float64       `json:"Out"`                // records per second committed, over Period
+	Period     time.Duration `json:"Period"`             // up to a minute; 0: the rates are unknown
+	Lingering  *Consumer     `json:"Lingering,omitzero"` // the last member, if it has left and its connection is still open
 }
 
 // Consumer identifies a client across its connections.
@@ -120,6 +121,10 @@ type Commit struct {
 	Unchanged  time.Duration `json:"Unchanged"`  // since a commit last changed the offset
 	Owner      int           `json:"Owner"`      // index into Members, or -1; in a share group, one of several
 	Subscribed bool          `json:"Subscribed"` // a member subscribes to the topic, or has a partition of it
+
+	DeadLetters int64 `json:"DeadLetters"` // of a share group: jobs that failed and have a dead letter, redriven or not
+	Dropped     int64 `json:"Dropped"`     // of a share group: jobs that failed while it had no dead-letter topic
+	LastDropped int64 `json:"LastDropped"` // the offset of the latest of those
 }
 
 // Rebalance is the start of a rebalance.

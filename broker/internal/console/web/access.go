@@ -32,7 +32,7 @@ func (r *request) aclTable(filter admin.ACL) (aclTable, error) {
 	})}, err
 }
 
-func aclsPage(r *request) (any, error) { return r.aclTable(admin.ACL{}) }
+func aclsPage(r *request) (any, error) { return r.aclTable(admin.ACL{Principal: r.Param("principal")}) }
 
 func usersPage(r *request) (any, error) {
 	users, err := r.admin.Users(r.ctx)
@@ -75,11 +75,15 @@ type check struct {
 
 type answer struct {
 	Principal string
-	acl.Decision
+	acl.Answer
+	Others bool // the principal has answers for some addresses, and this one is for the rest
 }
 
 // checkPage evaluates the ACLs like `streambus acl why`.
 func checkPage(r *request) (any, error) {
+	for _, values := range r.query {
+		values[0] = strings.TrimSpace(values[0])
+	}
 	page := &check{Operations: operations, Resources: resourceTypes}
 	set, principals, err := aclclient.Load(r.ctx, r.admin)
 	if page.Unenforced = errors.Is(err, kerr.SecurityDisabled); page.Unenforced {
@@ -114,7 +118,9 @@ func checkPage(r *request) (any, error) {
 		}
 	}
 	for _, p := range principals[:min(len(principals), pageRows)] {
-		page.Answers = append(page.Answers, answer{p, set.Explain(p, host, asked.Op, asked.Type, name, groups...)})
+		for i, a := range set.Check(p, host, asked.Op, asked.Type, name, groups...) {
+			page.Answers = append(page.Answers, answer{p, a, i > 0 && a.Host == acl.Wildcard})
+		}
 	}
 	command := streambus("acl why", r.Param("user"), r.Param("operation"))
 	if resource == "topic" {

@@ -82,7 +82,10 @@ func groupPage(r *request) (any, error) {
 		"behind": func(a, b groupPartition) int { return cmp.Compare(a.Behind, b.Behind) },
 	})
 	if g.Share {
-		d.Queue = queueNoticesOf(g.Partitions)
+		d.Queue = r.queueNotices(g.ID, g.Partitions)
+		if d.Queue.Pending > 0 && d.Diagnosis.Cause == observe.UpToDate { // The letters predate a reset, or the counts.
+			d.Diagnosis.Cause = observe.FailedJobs
+		}
 	}
 	return d, nil
 }

@@ -40,6 +40,10 @@ func leaveGroup(r *request) (listen.Pending, error) {
 		if err != nil {
 			return nil, err
 		}
+		// An administrator removes static members by their instance IDs alone.
+		if len(a.Errs) == 1 && a.Errs[0] == nil && who[0].Member != "" {
+			r.session.leftGroup(req.GroupID)
+		}
 		return leaveResponse(r, req.Members, a.Errs), nil
 	}), nil
 }

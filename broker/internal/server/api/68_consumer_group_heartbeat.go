@@ -62,6 +62,9 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 		if err == nil && a.Err == nil && r.mayHaveMoved(ctx, req.GroupID) {
 			a.Err = coordinators.ErrNotCoordinator
 		}
+		if err == nil && a.Err == nil && req.MemberEpoch == consumer.LeaveEpoch {
+			r.session.leftGroup(req.GroupID)
+		}
 		return consumerHeartbeatResponse(r.s, a), err
 	}), nil
 }

@@ -256,7 +256,8 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 		if wanted(o.TopicPartition) {
 			commit := observe.Commit{Topic: o.Topic, Partition: o.Partition, Offset: max(int64(o.Offset), -1), Finished: o.Finished,
 				Retrying: o.Retrying, Dead: o.Dead, Lost: o.Lost, Retention: o.Status.Retention, Blocker: o.Status.Blocker,
-				Blocked: o.Status.Blocked, Owner: -1, Subscribed: g.Subscribed(o.Topic)}
+				Blocked: o.Status.Blocked, Owner: -1, Subscribed: g.Subscribed(o.Topic),
+				DeadLetters: o.Failures.DeadLetters, Dropped: o.Failures.Dropped, LastDropped: o.Failures.LastDropped}
 			if !g.Share {
 				commit.Age, commit.Unchanged = max(now.Sub(o.At), 0), max(now.Sub(o.Changed), 0)
 			}
@@ -293,6 +294,9 @@ func (c *caller) groupReport(id string, g group.Inspection, q observe.GroupsQuer
 			r.Reason = r.BrokerReason()
 		}
 		out.Rebalances = append(out.Rebalances, observe.Rebalance{Age: max(now.Sub(r.At), 0), Reason: r.Reason})
+	}
+	if n := len(g.Rebalances); n > 0 && len(g.Members) == 0 {
+		out.Lingering = s.Console.Connections.Lingering(id, g.Rebalances[n-1].At)
 	}
 	s.Console.History.FillGroup(&out, q.Window)
 	return out

@@ -177,6 +177,13 @@ func (t *tracked) end(c *session) {
 	c.s.Console.addLoad(&c.caller, load)
 }
 
+// leftGroup tells the console that the connection's client has left a group.
+func (c *session) leftGroup(id string) {
+	if c.tracked != nil {
+		c.s.Console.Connections.Left(&c.tracked.Conn, id, c.s.Clock.Stamp())
+	}
+}
+
 // addLoad records load that belongs to no open connection, such as that of a search.
 func (c *Console) addLoad(of *caller, load observe.Load) {
 	c.Connections.AddLoad(&observe.Peer{Principal: of.id.Principal, Host: of.id.address(), ClientID: observe.Clip(of.client)}, load)
