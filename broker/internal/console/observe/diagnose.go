@@ -15,8 +15,8 @@ type Cause string
 // The causes, in the order in which Diagnose checks them.
 const (
 	DeadLetters     Cause = "dead letters"
-	Abandoned       Cause = "abandoned"
 	NotPolling      Cause = "not polling"
+	Abandoned       Cause = "abandoned"
 	NoMembers       Cause = "no members"
 	Rebalancing     Cause = "rebalancing"
 	Unassigned      Cause = "unassigned"
@@ -55,7 +55,8 @@ const (
 // Diagnose returns the first cause that applies to a group, whose Partitions and totals are set.
 func Diagnose(g *Group) Diagnosis {
 	for _, rule := range []func(*Group) *Diagnosis{
-		deadLetters, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, blockedKeys, stuck, noProgress,
+		deadLetters, notPolling, noMembers, rebalancing, unassigned, recordsDeleted, openTransaction, throttled, blockedKeys, stuck,
+		noProgress,
 	} {
 		if d := rule(g); d != nil {
 			return *d
@@ -111,6 +112,19 @@ func (g *Group) owner(p *PartitionLag) string {
 var throwaway = regexp.MustCompile(`^(console|console-share|perf|perf-share)-consumer-\d+$|^_confluent-ksql-.*transient_|` +
 	`(?i:[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})`)
 
+// notPolling finds a last member that has left without shutting down. It may have committed nothing, or all it fetched.
+func notPolling(g *Group) *Diagnosis {
+	if g.Lingering == nil {
+		return nil
+	}
+	p, _ := g.worst(PartitionLag.Waiting)
+	return &Diagnosis{Cause: NotPolling, Problem: p != nil, Record: p.record(),
+		Text: fmt.Sprintf("Consumer %s (%s) has left the group but is still connected, as one does that exceeds max.poll.interval.ms.",
+			g.Lingering.ClientID, g.Lingering.Host),
+		Advice: "Unless it has unsubscribed, it hangs on a record, and rejoins when it polls again. Check its log. " +
+			"If it is only slow, raise max.poll.interval.ms or lower max.poll.records."}
+}
+
 func noMembers(g *Group) *Diagnosis {
 	recent := stuckAfter
 	if n := len(g.Rebalances); n > 0 { // the last member's own commits do not count
@@ -124,13 +138,6 @@ func noMembers(g *Group) *Diagnosis {
 	// Consumers that use assign() commit without joining. So does a reset that skips a record, but the group stays behind.
 	if !g.Share && committing > 0 && (g.Out >= 1 || g.Out > 0 && p.Behind < stuckAfter) {
 		return nil
-	}
-	if c := g.Lingering; c != nil {
-		return &Diagnosis{Cause: NotPolling, Problem: true, Record: p.record(),
-			Text: fmt.Sprintf("Consumer %s (%s) has left the group but is still connected, as one does that exceeds max.poll.interval.ms.",
-				c.ClientID, c.Host),
-			Advice: "Unless it has unsubscribed, it hangs on this record or one soon after it, and rejoins when it polls again. Check its " +
-				"log. If it is only slow, raise max.poll.interval.ms or lower max.poll.records."}
 	}
 	if throwaway.MatchString(g.ID) {
 		return &Diagnosis{Cause: Abandoned, Text: "The group has no members, and its name looks generated for a single use.",

@@ -44,6 +44,10 @@ func TestDiagnose(t *testing.T) {
 			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
 		{func(g *Group, p *PartitionLag) { halted(p); g.Members, p.Owner, p.Subscribed = nil, -1, false },
 			NoMembers, true, "The group has no members, and its lag is 38,000 records."},
+		{func(g *Group, _ *PartitionLag) { g.Members, g.Partitions, g.Lingering = nil, nil, &Consumer{"c", "h"} }, // before its first commit
+			NotPolling, false, "Consumer c (h) has left the group but is still connected, as one does that exceeds max.poll.interval.ms."},
+		{func(_ *Group, p *PartitionLag) { p.DeadLetters, p.Dropped = 7, 2 },
+			FailedJobs, false, "The queue is keeping up, but 9 of its jobs did not succeed."},
 		{func(g *Group, p *PartitionLag) { g.Members, p.Owner, p.Subscribed = nil, -1, false }, // it uses assign()
 			UpToDate, false, "The group is keeping up: its oldest uncommitted record is 2s old."},
 		{func(g *Group, p *PartitionLag) {

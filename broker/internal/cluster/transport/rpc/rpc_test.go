@@ -56,7 +56,7 @@ var (
 	resignation = Resignation{Node: 2, Epoch: 17, All: FromLeaderships(terms), Shut: true}
 	objections  = FromObjections([]decisions.Objection{{Leadership: terms[0], Diverges: 12}})
 	shareKey    = ShareKey{Group: []byte("workers"), Topic: meta.UUID{7}, Partition: 3}
-	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Lost: 6, Runs: []byte("runs")}
+	shareState  = ShareState{LogEpoch: 4, Start: 10, Finished: 2, Lost: 6, Runs: []byte("runs"), DeadLetters: 7, Dropped: 8, LastDropped: 9}
 )
 
 // samples holds a request and a response of every call: each is a Message, or the bytes of a framed body.

@@ -30,7 +30,7 @@ var (
 		Regex:       &RegexValue{[]string{"t1", "t2"}, 6, 7},
 		Share:       &ShareValue{3, 4},
 		ShareMember: &ShareMemberValue{"r", "client", "/::1", []string{"t"}},
-		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs"), 0, 0},
+		ShareState:  &ShareStateValue{1, 2, 3, 4, 5, 6, []byte("runs"), 0, 0, 0, 0, 0},
 	}
 )
 
@@ -203,6 +203,18 @@ func FuzzRecord(f *testing.F) {
 			t.Errorf("R1: %v %s", err, cmp.Diff(v, back))
 		}
 	})
+}
+
+// The numbers of failed jobs are one tagged field, which a release that does not know it skips.
+func TestShareStateFailures(t *testing.T) {
+	without, _ := Append(nil, &ShareStateValue{Start: 5})
+	with, _ := Append(nil, &ShareStateValue{Start: 5, DeadLetters: 1, Dropped: 2, LastDropped: 3})
+	var got ShareStateValue
+	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
+	want := string(without[:len(without)-1]) + "\x01\x02\x18" + zeros + "\x01" + zeros + "\x02" + zeros + "\x03"
+	if err := Decode(with, &got); err != nil || got.DeadLetters != 1 || got.Dropped != 2 || got.LastDropped != 3 || string(with) != want {
+		t.Errorf("%x decodes to %+v, %v", with, got, err)
+	}
 }
 
 // The number of lost offsets is a tagged field at the end, which a release that does not know it skips.
