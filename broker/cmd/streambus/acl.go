@@ -106,7 +106,12 @@ func (u *aclFlags) list(filter bool) (all []admin.ACL, err error) {
 		}
 		for _, op := range operations {
 			a.Operation = op
-			all = append(all, u.principals(a, filter)...)
+			named := slices.ContainsFunc(u.operations, func(o string) bool { return strings.EqualFold(o, op) })
+			for _, one := range u.principals(a, filter) {
+				if filter || named || aclclient.InRole(op, one.Permission) {
+					all = append(all, one)
+				}
+			}
 		}
 	}
 	if len(all) == 0 {

@@ -136,6 +136,12 @@ func TestConsoleChecksPermissions(t *testing.T) {
 		"User:alice any address No denied by: deny User:alice describe")
 	v.Shows(check+"al+&host=10.2.2.2", "User:al 10.2.2.2 Yes")
 
+	// Whoever is denied producing can still consume.
+	b.Login("bob", "allow read topic t")
+	v.Post(harness.FormURL("create-acl"), "principal", "bob", "permission", "deny", "operation", "produce", "resource", "topic", "name", "t")
+	v.Shows(strings.Replace(check, "read", "write", 1)+"bob", "No denied by: deny User:bob write")
+	v.Shows(check+"bob", "User:bob any address Yes")
+
 	own := v.Get(v.Get("/console/access/users").Link(linkNamed("al<"))).Want(200, "10.1.1.1")
 	if strings.Contains(own.Text(), "alice") {
 		t.Errorf("the ACLs of al include those of alice: %s", own.Text())

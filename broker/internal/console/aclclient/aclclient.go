@@ -19,6 +19,12 @@ var (
 	Consume = map[string][]string{"TOPIC": {"READ", "DESCRIBE"}, "GROUP": {"READ"}}
 )
 
+// InRole reports whether an operation of Produce or Consume gets an ACL with a permission. Both roles need Describe, so
+// denying it for one would also stop the other.
+func InRole(operation, permission string) bool {
+	return operation != "DESCRIBE" || !strings.EqualFold(permission, "deny")
+}
+
 // Principal adds the prefix "User:" to a bare name. A name has a type already if it starts with user: or group: in any
 // case, or with a capitalized word and a colon, as the principals of other clusters do. Any other colon is part of the
 // name, as in svc:billing, a certificate's subject or a SPIFFE ID.

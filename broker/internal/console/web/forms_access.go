@@ -69,11 +69,13 @@ var createACLForm = &form{
 		}
 		var all []admin.ACL
 		for _, one.Operation = range ops {
-			all = append(all, one)
+			if aclclient.InRole(one.Operation, one.Permission) || len(ops) == 1 {
+				all = append(all, one)
+			}
 		}
 		return change.CreateACLs(r.ctx, r.admin, all)
 	},
-	next: func(_ *request, v values) string { return pathTo("/access", "q", aclOf(v).Principal) },
+	next: func(_ *request, v values) string { return pathTo("/access", "principal", aclOf(v).Principal) },
 }
 
 var deleteACLForm = &form{
