@@ -38,7 +38,7 @@ func (c Client) Partitions(topic string) ([]int32, error) {
 
 // Search runs the next step and advances the cursor, which supplies the request's ranges and direction.
 // Errors: ErrDenied, ErrNoTopic, those of search.Parse.
-func (c Client) Search(ctx context.Context, req search.Request, cursor *search.Cursor) (Step, error) {
+func (c Client) Search(ctx context.Context, req search.Request, cursor *search.Cursor) (step Step, err error) {
 	query, err := search.Parse(req.Query)
 	if err != nil {
 		return Step{}, err
@@ -50,7 +50,6 @@ func (c Client) Search(ctx context.Context, req search.Request, cursor *search.C
 	req.TopicID, req.Backward, req.Matches = cursor.TopicID, cursor.Backward, min(max(req.Matches, 1), search.MaxMatches)
 	cursor.Ordered = query.ByKey() && !cursor.Following
 
-	var step Step
 	ranges := cursor.Pending()
 	queries := map[int32]*Query{}
 	for _, r := range ranges {

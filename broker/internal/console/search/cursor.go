@@ -104,11 +104,10 @@ func (c *Cursor) Extend(partitions []int32) {
 
 // position returns the position in a partition, or nil.
 func (c *Cursor) position(partition int32) *Position {
-	i, ok := slices.BinarySearchFunc(c.Parts, partition, func(p Position, n int32) int { return int(p.Partition - n) })
-	if !ok {
-		return nil
+	if i, ok := slices.BinarySearchFunc(c.Parts, partition, func(p Position, n int32) int { return int(p.Partition - n) }); ok {
+		return &c.Parts[i]
 	}
-	return &c.Parts[i]
+	return nil
 }
 
 // Advance applies the leaders' results of one step, and returns the first n matches. It moves past only those.

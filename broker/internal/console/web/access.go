@@ -76,7 +76,6 @@ type check struct {
 type answer struct {
 	Principal string
 	acl.Answer
-	Others bool // the principal has answers for some addresses, and this one is for the rest
 }
 
 // checkPage evaluates the ACLs like `streambus acl why`.
@@ -118,8 +117,8 @@ func checkPage(r *request) (any, error) {
 		}
 	}
 	for _, p := range principals[:min(len(principals), pageRows)] {
-		for i, a := range set.Check(p, host, asked.Op, asked.Type, name, groups...) {
-			page.Answers = append(page.Answers, answer{p, a, i > 0 && a.Host == acl.Wildcard})
+		for _, a := range set.Check(p, host, asked.Op, asked.Type, name, groups...) {
+			page.Answers = append(page.Answers, answer{p, a})
 		}
 	}
 	command := streambus("acl why", r.Param("user"), r.Param("operation"))

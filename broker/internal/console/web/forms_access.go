@@ -61,15 +61,15 @@ var createACLForm = &form{
 	needs: onCluster(acl.Alter), back: always("/access"),
 	command: func(v values) string { return aclCommand("acl create", v) },
 	apply: func(r *request, v values) (change.Report, error) {
-		one, ops := aclOf(v), []string{v["operation"]}
-		if role := roles[v["operation"]]; role != nil {
-			if ops = role["TOPIC"]; v["resource"] != "topic" {
-				return change.Report{}, invalid("`%s` applies to a topic. Choose a single operation for other resources.", v["operation"])
-			}
+		one, role := aclOf(v), roles[v["operation"]]
+		if role == nil {
+			return change.CreateACLs(r.ctx, r.admin, []admin.ACL{one})
+		} else if v["resource"] != "topic" {
+			return change.Report{}, invalid("`%s` applies to a topic. Choose a single operation for other resources.", v["operation"])
 		}
 		var all []admin.ACL
-		for _, one.Operation = range ops {
-			if aclclient.InRole(one.Operation, one.Permission) || len(ops) == 1 {
+		for _, one.Operation = range role["TOPIC"] {
+			if aclclient.InRole(one.Operation, one.Permission) {
 				all = append(all, one)
 			}
 		}

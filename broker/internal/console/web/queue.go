@@ -10,11 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/security/acl"
 )
 
-// Limits of counting the pending dead letters for a queue's page.
-const (
-	maxCountedLetters = 1000
-	countLettersTime  = 2 * time.Second
-)
+// A queue's page counts this many pending dead letters at most, for this long.
+const maxCountedLetters, countLettersTime = 1000, 2 * time.Second
 
 // expiringAt is the fraction of the retention from which a queue's page warns, as StreamBusShareRecordsExpiring does.
 const expiringAt = 0.5
@@ -27,6 +24,7 @@ type queueNotices struct {
 
 	DeadLetterTopic, LettersURL string // empty if there is none, or the user may not know it
 	Pending                     int    // dead letters that are not redriven, up to maxCountedLetters; or Unknown
+	Capped                      bool   // there may be more
 }
 
 func (r *request) queueNotices(group string, all []observe.PartitionLag) *queueNotices {
@@ -66,12 +64,9 @@ func (q *queueNotices) findLetters(r *request, group string) {
 	defer cancel()
 	rows, err := r.admin.Redrive(ctx, admin.RedriveOptions{Group: group, Max: maxCountedLetters, DryRun: true})
 	if err == nil || len(rows) > 0 && ctx.Err() == nil {
-		q.Pending = len(rows)
+		q.Pending, q.Capped = len(rows), len(rows) >= maxCountedLetters
 	}
 }
-
-// Capped reports whether there may be more than Pending.
-func (q *queueNotices) Capped() bool { return q.Pending >= maxCountedLetters }
 
 // Percent returns how much of the retention the Expiring partition's oldest record has used.
 func (q *queueNotices) Percent() int64 { return int64(100 * q.Expiring.Retention) }

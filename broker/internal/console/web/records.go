@@ -20,13 +20,14 @@ const (
 // recordList is one step of browsing or searching a topic. A request with the parameter step gets only the block
 // "results", which assets/records.js adds to the page.
 type recordList struct {
-	Topic, Error, Syntax, Command string
-	Partitions                    []int32
-	Searching                     bool     // there is a query
-	Reading                       []string // how its terms were read
-	Direction                     string   // how the start was read
-	Rows                          []recordRow
-	Found                         int // in all steps so far
+	Topic, Error, Command   string
+	Syntax, UndecodedNotice string
+	Partitions              []int32
+	Searching               bool     // there is a query
+	Reading                 []string // how its terms were read
+	Direction               string   // how the start was read
+	Rows                    []recordRow
+	Found                   int // in all steps so far
 	observe.Step
 	Cursor *search.Cursor
 
@@ -46,7 +47,8 @@ type coveredRange struct {
 }
 
 func recordsPage(r *request) (any, error) {
-	l := &recordList{Topic: r.PathValue("topic"), Syntax: search.Syntax, Searching: strings.TrimSpace(r.Param("q")) != ""}
+	l := &recordList{Topic: r.PathValue("topic"), Syntax: search.Syntax, UndecodedNotice: undecodedNotice,
+		Searching: strings.TrimSpace(r.Param("q")) != ""}
 	if r.Param("step") != "" {
 		return fragment{"results", l}, l.search(r)
 	}
@@ -97,9 +99,6 @@ func (l *recordList) search(r *request) (err error) {
 // undecodedNotice explains search.Cursor.Undecoded.
 const undecodedNotice = "Some records could not be decoded, and count only as bytes: their schema was deleted or is unknown, " +
 	"you may not read it, they do not match it, or the schema registry is unavailable."
-
-// UndecodedNotice returns undecodedNotice.
-func (*recordList) UndecodedNotice() string { return undecodedNotice }
 
 // ExportURL returns the URL that downloads the search's matches.
 func (r *request) ExportURL(format string) string {
