@@ -288,11 +288,12 @@ func (p *Properties) Unused() string {
 
 // Brokers returns the bootstrap servers: those given, which override the file, or else the file's.
 func (p *Properties) Brokers(given []string) []string {
+	list := strings.Join(strings.Fields(p.Take("bootstrap.servers")), "")
 	if len(given) == 0 {
-		if list := p.Take("bootstrap.servers"); list != "" {
+		if list != "" {
 			return strings.Split(list, ",")
 		}
-	} else if p.Take("bootstrap.servers") != strings.Join(given, ",") {
+	} else if list != strings.Join(given, ",") {
 		p.Ignore("the command names other brokers", "bootstrap.servers")
 	}
 	return given

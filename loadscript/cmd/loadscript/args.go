@@ -200,8 +200,14 @@ func (f *scriptFlags) security(brokers []string) (client.Security, error) {
 
 // read evaluates the script or imports the workload.
 func (f *scriptFlags) read(ctx context.Context, path string, settings []script.Setting, stderr io.Writer) (*script.Script, error) {
+	for _, set := range settings {
+		if set.Name == "brokers" { // -p brokers=… means --brokers, even if the script has no such parameter
+			f.brokers = set.Value
+		}
+	}
 	if f.omb == "" {
 		o := f.options(path, settings, stderr)
+		o.Brokers = strings.Join(f.namedBrokers(), ",")
 		o.Defaults = clientprops.Defaults(f.files.config, plan.Defaults{})
 		f.defaults = o.Defaults
 		registry, err := f.registry(f.namedBrokers())

@@ -396,7 +396,10 @@ checks, read-only, which of the plan's topics and consumer groups are already in
 				return err
 			}
 			if asJSON {
-				return writeJSON(stdout, l.plan)
+				return writeJSON(stdout, struct {
+					*plan.Plan
+					Added map[string][]plan.AddedSetting `json:"added_topic_settings,omitempty"`
+				}{l.plan, l.plan.AddedSettings()})
 			}
 			security, err := f.security(l.brokers)
 			if err != nil {

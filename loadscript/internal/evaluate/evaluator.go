@@ -212,6 +212,7 @@ func Finish(res *report.Results, code plan.ExitCode) {
 			res.Verdict.Warnings = append(res.Verdict.Warnings, prefix+w.Text)
 		}
 	}
+	res.Verdict.Reasons = append(res.Verdict.Reasons, retentionAdvice(res)...)
 	if res.Interrupted {
 		code = plan.Worse(code, plan.ExitSignal)
 		if len(res.Verdict.Reasons) == 0 {

@@ -65,7 +65,7 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	if sum.Unknown > 0 {
 		lost += fmt.Sprintf(", %d with an unknown outcome (%d of them are in the log)", sum.Unknown, sum.UnknownSeen)
 	}
-	unverified := unconfirmed(sum)
+	unverified := ev.unconfirmed(sum)
 	if verifyErr != nil {
 		unverified = verifyErr.Error()
 	}
@@ -136,7 +136,7 @@ func (ev *Evaluator) verdictTotals(verdicts []ledger.Verdict) (sum ledger.Verdic
 	for _, f := range ev.outcome.Consumers {
 		left += f.Unprocessed
 	}
-	switch why := unconfirmed(out); {
+	switch why := ev.unconfirmed(out); {
 	case once.Count > 0:
 	case left > 0:
 		once.Detail = fmt.Sprintf("%s processed; %d were unprocessed or unread at the end", humanize.Count(out.Acked), left)
@@ -149,17 +149,17 @@ func (ev *Evaluator) verdictTotals(verdicts []ledger.Verdict) (sum ledger.Verdic
 }
 
 // unconfirmed explains why a verdict cannot rule out a loss, and what to do. It returns "" if it can.
-func unconfirmed(v ledger.Verdict) string {
+func (ev *Evaluator) unconfirmed(v ledger.Verdict) string {
 	switch {
 	case v.Unseen > 0:
 		return fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", v.Unseen)
 	case v.ExpiredUnread > 0:
 		return fmt.Sprintf("retention deleted %s that no consumer had read, which may hide a loss; add a consume(…) that keeps up, "+
-			"raise the topic's retention, or set verify = []", text.Plural(int(v.ExpiredUnread), "acknowledged record"))
+			"raise %s, or set verify = []", text.Plural(int(v.ExpiredUnread), "acknowledged record"), ev.shortRetention())
 	case v.ExpiredSkipped > 0:
 		return fmt.Sprintf("a consumer never received %s, which retention has since deleted: either it fell behind, or the "+
-			"broker skipped them; let it keep up, raise the topic's retention, or set verify = []",
-			text.Plural(int(v.ExpiredSkipped), "acknowledged record"))
+			"broker skipped them; let it keep up, raise %s, or set verify = []",
+			text.Plural(int(v.ExpiredSkipped), "acknowledged record"), ev.shortRetention())
 	}
 	return ""
 }

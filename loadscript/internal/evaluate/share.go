@@ -66,7 +66,7 @@ func (ev *Evaluator) shareInvariants(r *report.Scenario) {
 		finished.Pass, finished.Count, finished.Detail, finished.Examples = false, 0, err.Error(), nil
 	case finished.Count == 0 && sum.Expired > 0:
 		finished.Pass, finished.Detail = false, fmt.Sprintf("retention deleted %s that no member had finished, which may hide "+
-			"a skipped record; add members or raise the topic's retention", text.Plural(int(sum.Expired), "record"))
+			"a skipped record; add members or raise %s", text.Plural(int(sum.Expired), "record"), ev.shortRetention())
 	case finished.Count == 0 && sum.Pending+sum.PendingDeadLetters > 0:
 		finished.Pass, finished.Judged = false, finished.Judged && !ev.outcome.Interrupted
 	}

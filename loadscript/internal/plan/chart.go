@@ -363,6 +363,7 @@ func (p *Plan) chartCluster(out *chartWriter) {
 		table.Add(t.Name, orDefault(t.Partitions, "broker's default"), replication, t.configText())
 	}
 	out.WriteString(table.Render(out.width))
+	p.chartTopicChanges(out)
 	clients := 0
 	for _, s := range p.Scenarios {
 		n := 0
@@ -375,11 +376,30 @@ func (p *Plan) chartCluster(out *chartWriter) {
 		}
 		clients = max(clients, n)
 	}
-	fmt.Fprintf(out, "\n  at least %s, %s at a time, values up to %s\n", text.Plural(brokers, "broker"),
+	fmt.Fprintf(out, "  at least %s, %s at a time, values up to %s\n", text.Plural(brokers, "broker"),
 		text.Plural(clients, "client"), FormatSize(float64(largest)))
 	for _, need := range p.needs() {
 		out.wrap("  ", need)
 	}
+}
+
+// chartTopicChanges prints what the run does to the topics that it creates, besides what the script sets.
+func (p *Plan) chartTopicChanges(out *chartWriter) {
+	out.WriteString("\n")
+	added, deletion := p.AddedSettings(), "the run deletes the topics that it created"
+	var kept []string
+	for _, t := range p.Topics() {
+		for _, setting := range added[t.Name] {
+			out.wrap("  ", fmt.Sprintf("a new topic %s gets %s", t.Name, setting))
+		}
+		if t.Keep {
+			kept = append(kept, t.Name)
+		}
+	}
+	if len(kept) > 0 {
+		deletion += ", except " + strings.Join(kept, ", ")
+	}
+	out.wrap("  ", deletion)
 }
 
 func orDefault(n int, text string) string {

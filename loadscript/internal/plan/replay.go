@@ -34,12 +34,16 @@ type Replay struct {
 	// FirstMs and LastMs are the Unix times of the whole capture's first and last record.
 	FirstMs int64 `json:"first_ms"`
 	LastMs  int64 `json:"last_ms"`
+	// OldestMs is the earliest timestamp of the captured topic, or 0 if it has none.
+	OldestMs int64 `json:"oldest_ms,omitempty"`
 	// Timestamps is one of TimestampChoices. Shift is added to the timestamps that it gives.
 	Timestamps string        `json:"timestamps"`
 	Shift      time.Duration `json:"shift_ns,omitempty"`
 
 	// Index is the flow's position among those of its replay(…).
 	Index int `json:"index,omitempty"`
+	// Weighted says that the script gives the flow a weight. Otherwise Produce.Weight follows from the capture.
+	Weighted bool `json:"weighted,omitempty"`
 	// KeepPartitions says that the script asks for the recorded partitions, even if the keys change.
 	KeepPartitions bool `json:"keep_partitions,omitempty"`
 	// Settings are those of the captured topic.

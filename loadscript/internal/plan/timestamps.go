@@ -74,13 +74,37 @@ func signed(d time.Duration) string {
 	return "+" + FormatDuration(d)
 }
 
-// EventAge returns how old the event time of a record for the topic can be when it is sent.
-func (s *Scenario) EventAge(topic string) (age time.Duration) {
+// EventAge returns how far the timestamp of a record for the topic can precede the start of a load that begins at start.
+func (s *Scenario) EventAge(topic string, start time.Time) (age time.Duration) {
 	for i := range s.Produce {
-		if p := &s.Produce[i]; p.Timestamps != nil && p.Topic.Name == topic {
-			earliest, _ := p.Timestamps.Bounds()
-			age = max(age, -earliest)
+		if p := &s.Produce[i]; p.Topic.Name == topic {
+			age = max(age, p.eventAge(start))
 		}
 	}
 	return age
+}
+
+// eventAge is EventAge for one flow. It is negative if all timestamps are in the future.
+func (p *Produce) eventAge(start time.Time) time.Duration {
+	r := p.Replay
+	switch {
+	case r == nil && p.Timestamps == nil:
+		return 0
+	case r == nil:
+		earliest, _ := p.Timestamps.Bounds()
+		return -earliest
+	case r.Timestamps == "now" || r.OldestMs == 0:
+		return -r.Shift
+	case r.Timestamps == "shifted":
+		start = time.UnixMilli(r.FirstMs)
+	}
+	return start.Sub(time.UnixMilli(r.OldestMs).Add(r.Shift))
+}
+
+// backdates reports whether the flow's timestamps can precede the load, whenever that begins.
+func (p *Produce) backdates() bool {
+	if r := p.Replay; r != nil && r.Timestamps == "recorded" {
+		return r.OldestMs > 0
+	}
+	return p.eventAge(time.Time{}) > 0
 }

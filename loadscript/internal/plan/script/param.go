@@ -62,6 +62,10 @@ func buildParam(c *call) (any, error) {
 			value = def
 		}
 	}
+	// A script tells a user's cluster from the run's own by this parameter, wherever the address came from.
+	if name == "brokers" && d.isString && d.Value == "" {
+		d.Value, value = c.s.opts.Brokers, starlark.String(c.s.opts.Brokers)
+	}
 	c.s.params.declared = append(c.s.params.declared, d)
 	return value, nil
 }

@@ -211,6 +211,7 @@ func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay
 		Speed: arg[float64](c, "speed"), Timestamps: arg[string](c, "timestamps"), Shift: arg[time.Duration](c, "shift"),
 		ByKey: arg[string](c, "partitioner") == "key" || c.hash() != "", KeepPartitions: arg[string](c, "partitioner") == "recorded",
 		Mask: arg[[]string](c, "mask"), HasSchemas: len(index.Metadata[from].Schemas) > 0,
+		OldestMs: index.Topics[from].Oldest, Weighted: c.has("weight"),
 	}
 	settings := index.Metadata[from].Settings
 	for _, name := range slices.Sorted(maps.Keys(settings)) {

@@ -33,6 +33,9 @@ type Options struct {
 	Timeout  time.Duration      // for all files together; 0 = 10 s
 	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
+	// Brokers is the cluster that the command will use unless the script names one. It fills an empty parameter "brokers".
+	Brokers string
+
 	Defaults plan.Defaults  // for the client settings that a flow omits
 	Subjects []plan.Subject // those that an earlier evaluation has missed; a script cannot use the network
 	DataDir  string         // the directory of a bundled script's files

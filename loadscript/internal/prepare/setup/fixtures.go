@@ -87,7 +87,7 @@ func newFixtures(client *kgo.Client, admin *kadm.Client, opts Options, brokers i
 
 // Inspect checks the topics that the plan writes to before anything is sent, and warns of foreign records in them.
 func (fx *Fixtures) Inspect(ctx context.Context, p *plan.Plan) error {
-	fx.topics.limits = p.MessageLimits()
+	fx.topics.added = p.AddedSettings()
 	if err := fx.inspect(ctx, p); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ type Topic struct {
 }
 
 // Topics creates the scenario's missing topics and waits until all have leaders. It also returns notes for the report
-// on topics that already existed.
+// on topics that already existed, and on settings that the run added.
 func (fx *Fixtures) Topics(ctx *IdleContext, sc *plan.Scenario) (ready []Topic, notes []string, err error) {
 	list, err := fx.topics.provision(ctx, sc)
 	if err != nil {
@@ -131,9 +131,14 @@ func (fx *Fixtures) Topics(ctx *IdleContext, sc *plan.Scenario) (ready []Topic, 
 			Created: fx.topics.created[t.Name], Settings: settings[t.Name], EndOffsets: ends[t.Name],
 		}
 		if topic.Settings == nil {
-			topic.Settings = scriptSettings(fx.topics.withMessageLimit(t))
+			topic.Settings = scriptSettings(fx.topics.withAddedSettings(t))
 		}
 		ready = append(ready, topic)
+		if topic.Created {
+			for _, setting := range fx.topics.added[t.Name] {
+				notes = append(notes, fmt.Sprintf("the run created topic %s with %s", t.Name, setting))
+			}
+		}
 		if warning := fx.warnings[t.Name]; warning != "" {
 			notes = append(notes, warning)
 		}

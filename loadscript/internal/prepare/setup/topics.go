@@ -39,7 +39,8 @@ type topics struct {
 	used        map[string]bool // used since the last cleanup; true if the script keeps the topic
 	replication map[string]int  // replication factor by topic
 	partitions  map[string]int  // partition count by topic
-	limits      map[string]int  // from plan.Plan.MessageLimits
+
+	added map[string][]plan.AddedSetting // by topic
 }
 
 // provision ensures that the scenario's topics exist. The output topic of a processing flow gets as many partitions as
@@ -88,7 +89,7 @@ func (ts *topics) ensure(ctx *IdleContext, list []plan.Topic) error {
 	total, done := 0, 0
 	for _, t := range list {
 		if d, ok := details[t.Name]; !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
-			missing = append(missing, ts.withMessageLimit(t))
+			missing = append(missing, ts.withAddedSettings(t))
 			total += max(t.Partitions, 1)
 		}
 	}
@@ -106,11 +107,10 @@ func (ts *topics) ensure(ctx *IdleContext, list []plan.Topic) error {
 	return ts.awaitLeaders(ctx, list, names)
 }
 
-// withMessageLimit lets a topic that the run creates accept its largest record, unless the script sets that limit.
-func (ts *topics) withMessageLimit(t plan.Topic) plan.Topic {
-	const name = "max.message.bytes"
-	if limit := ts.limits[t.Name]; limit > 0 && scriptSettings(t)[name] == "" {
-		t.Config = append(slices.Clone(t.Config), plan.Config{Name: name, Value: fmt.Sprint(limit)})
+// withAddedSettings returns a topic as the run creates it.
+func (ts *topics) withAddedSettings(t plan.Topic) plan.Topic {
+	for _, setting := range ts.added[t.Name] {
+		t.Config = append(slices.Clip(t.Config), setting.Config)
 	}
 	return t
 }

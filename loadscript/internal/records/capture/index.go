@@ -46,7 +46,10 @@ type Topic struct {
 	Records, ValueBytes int64
 	// Largest is the greatest Record.Size.
 	Largest int
-	Runs    []Run
+	// Oldest is the earliest timestamp, or 0 if no record has one. It can precede Index.First, because a record is due only
+	// after its predecessor in the partition.
+	Oldest int64
+	Runs   []Run
 	// Counts is a histogram of Record.Due, by the start of each bucket.
 	Counts map[int64]int64
 
@@ -109,6 +112,10 @@ func (t *Topic) count(r *Record, due int64) {
 	t.Records++
 	t.ValueBytes += int64(len(r.Value))
 	t.Largest, t.Partitions = max(t.Largest, r.Size()), max(t.Partitions, r.Partition+1)
+	if r.Timestamp >= 0 {
+		at := max(r.Timestamp, 1)
+		t.Oldest = min(cmp.Or(t.Oldest, at), at)
+	}
 	t.Counts[due-due%t.bucketWidth]++
 	for len(t.Counts) > maxBuckets {
 		fine := t.Counts

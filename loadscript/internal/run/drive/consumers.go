@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -143,12 +142,23 @@ func (fs consumers) behind() (n int64) {
 	return n
 }
 
-// atEnd reports whether every flow that is behind has reached the log end. It gives up after a second, because a
-// leaderless partition cannot report its end offset.
-func (fs consumers) atEnd(ctx context.Context) bool {
+// atEnd reports whether every flow that is behind has nothing left to read, and returns one that retention has overtaken,
+// if any. It gives up after a second, because a leaderless partition cannot report its end offset.
+func (fs consumers) atEnd(ctx context.Context) (done bool, overtaken *consumeFlow) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return !slices.ContainsFunc(fs, func(f *consumeFlow) bool { return f.behind() > 0 && !f.atEnd(ctx) })
+	for _, f := range fs {
+		if f.behind() == 0 {
+			continue
+		}
+		switch done, expired := f.atEnd(ctx); {
+		case !done:
+			return false, nil
+		case expired:
+			overtaken = f
+		}
+	}
+	return true, overtaken
 }
 
 // stop closes all flows. It is idempotent.

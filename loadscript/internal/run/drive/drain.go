@@ -78,14 +78,17 @@ func (d *drainer) converge(ctx context.Context) {
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(d.opts.Grace, cancel) })()
 	}
 	var behind int64
+	var overtaken *consumeFlow
 	checked := time.Now()
 	for {
 		if behind = d.consumers.behind(); behind == 0 && d.inFlight.records.Load() == 0 {
 			break
 		}
 		if d.inFlight.records.Load() == 0 && time.Since(checked) >= time.Second {
-			if d.consumers.atEnd(work) {
-				behind = 0 // the missing records are lost, so waiting is pointless; the verifier reports them
+			if done, flow := d.consumers.atEnd(work); done { // the missing records are gone, so waiting is pointless
+				if overtaken = flow; overtaken == nil {
+					behind = 0 // the verifier reports them as lost
+				}
 				break
 			}
 			checked = time.Now()
@@ -103,6 +106,9 @@ func (d *drainer) converge(ctx context.Context) {
 	case d.inFlight.records.Load() > 0:
 		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(),
 			roundTime(time.Duration(d.outcome.Drain.TookNs)))
+	case overtaken != nil:
+		d.outcome.Drain.Detail = fmt.Sprintf("retention overtook %s: raise the %s of topic %s", overtaken.name(),
+			overtaken.topic.settings.Retention(), overtaken.topic.plan.Name)
 	case behind > 0:
 		d.outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind,
 			roundTime(time.Duration(d.outcome.Drain.TookNs)))

@@ -46,11 +46,12 @@ func (f *consumeFlow) startOffsets(ctx context.Context, fresh bool) ([]int64, er
 	return from, nil
 }
 
-// atEnd reports whether the flow has read every partition to its current end. It is always false for processing,
-// share, consume-only and distributed flows, which have other completion conditions.
-func (f *consumeFlow) atEnd(ctx context.Context) bool {
+// atEnd reports whether the flow has nothing left to read in any partition. overtaken says that it has not reached every
+// end, because retention deleted the rest. done is always false for processing, share, consume-only and distributed
+// flows, which have other completion conditions.
+func (f *consumeFlow) atEnd(ctx context.Context) (done, overtaken bool) {
 	if f.process != nil || f.share != nil || f.run.schedule.ConsumeOnly() || f.run.opts.Segment.Distributed() {
-		return false
+		return false, false
 	}
 	list := f.run.admin.ListEndOffsets
 	if f.plan.Isolation == "read_committed" {
@@ -59,14 +60,22 @@ func (f *consumeFlow) atEnd(ctx context.Context) bool {
 	topic, base := f.topic.plan.Name, f.topic.base.Load()
 	ends, err := kclient.ListOffsets(ctx, list, map[string]int32{topic: f.topic.partitions}, nil)
 	if err != nil {
-		return false
+		return false, false
+	}
+	var starts []int64
+	if f.topic.expires(f.run.plan, f.run.clocks.Load.Now()) {
+		starts, _ = kclient.StartOffsets(ctx, f.run.admin, topic, f.topic.partitions) // without them, the wait goes on
 	}
 	for p, end := range ends[topic] {
-		if max(f.reader.Position(int32(p)), f.from[p]) < base+end {
-			return false
+		if max(f.reader.Position(int32(p)), f.from[p]) >= base+end {
+			continue
 		}
+		if p >= len(starts) || starts[p] < end {
+			return false, false
+		}
+		overtaken = true
 	}
-	return true
+	return true, overtaken
 }
 
 // lag returns how many records the flow is behind the log end, or how many of the run's records a share group has yet

@@ -256,7 +256,7 @@ func (s *scenario) openTopics(ctx *setup.IdleContext) error {
 		}
 		if mayExpireUnread(s.plan, s.topics[name]) {
 			s.opts.Note("warning: no consumer reads topic %s, so the run will not pass if retention deletes any of its records; "+
-				"add a consume(…), raise the topic's retention, or set verify = []", name)
+				"add a consume(…), raise its %s, or set verify = []", name, t.Settings.Retention())
 		}
 	}
 	s.noteIdleMembers()

@@ -124,7 +124,11 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 
 // expires reports whether retention may have deleted some of the scenario's records once it has run for the given time.
 func (f *topicState) expires(sc *plan.Scenario, elapsed time.Duration) bool {
-	return f.settings.Expires(elapsed + maxClockSkew(sc.Faults) + sc.EventAge(f.plan.Name))
+	age := elapsed + maxClockSkew(sc.Faults)
+	if f.settings["message.timestamp.type"] != "LogAppendTime" {
+		age += sc.EventAge(f.plan.Name, time.Now().Add(-elapsed))
+	}
+	return f.settings.Expires(age)
 }
 
 // maxClockSkew returns the largest skew that the faults apply to a broker's clock, on which retention depends.

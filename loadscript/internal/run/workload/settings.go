@@ -18,6 +18,17 @@ func (l Settings) MessageLimit() int {
 	return limit
 }
 
+// Retention lists the settings that limit retention, such as "retention.ms=15000". It is empty if none does.
+func (l Settings) Retention() string {
+	var limits []string
+	for _, name := range []string{"retention.ms", "retention.bytes"} {
+		if n, err := strconv.ParseInt(l[name], 10, 64); err == nil && n >= 0 {
+			limits = append(limits, name+"="+l[name])
+		}
+	}
+	return strings.Join(limits, " and ")
+}
+
 // Expires reports whether retention may have deleted records that are no older than age.
 func (l Settings) Expires(age time.Duration) bool {
 	if policy, known := l["cleanup.policy"]; known && !strings.Contains(policy, "delete") {
