@@ -18,6 +18,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/streambus/streambus/internal/shape"
 	"github.com/streambus/streambus/wire/schema/compat"
 	"github.com/streambus/streambus/wire/schema/internal/limit"
 )
@@ -256,6 +257,12 @@ func (s *Schema) Decode(dst []byte, f Frame) ([]byte, error) {
 		return dst, err
 	}
 	return s.format.decode(dst, body, indexes)
+}
+
+// Layout describes the documents that Decode writes. It is nil for a JSON Schema, whose records Decode does not filter.
+func (s *Schema) Layout() shape.Layout {
+	layout, _ := s.format.(shape.Layout)
+	return layout
 }
 
 // Encoder converts JSON documents to a schema's binary encoding. It is not safe for concurrent use.

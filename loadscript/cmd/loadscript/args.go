@@ -340,15 +340,19 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 		f.files.config.Ignore("set start and commit in the script's consume()", "auto.offset.reset", "enable.auto.commit",
 			"auto.commit.interval.ms")
 	}
-	for _, n := range s.Notes {
+	notes := s.Notes
+	for _, n := range out.plan.Notes() {
+		if n.Example != "" {
+			n.Message += "; did you mean " + n.Example + "?"
+		}
+		notes = append(notes, n)
+	}
+	for _, n := range notes {
 		label := "note"
 		if n.Warning {
 			label = "warning"
 		}
 		report.Printf(stderr, "%s:%d:%d: %s: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, label, n.Message)
-	}
-	for _, n := range out.plan.Notes() {
-		report.Printf(stderr, "%s:%d:%d: note: %s; did you mean %s?\n", n.Pos.File, n.Pos.Line, n.Pos.Column, n.Message, n.Example)
 	}
 	return out, nil
 }

@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,5 +57,42 @@ func TestRunWithCommandConfig(t *testing.T) {
 	}
 	if len(files) < len(want) || strings.Contains(printed.String()+notes.String(), "hunter2") {
 		t.Errorf("%v\n%s%s", files, &notes, &printed)
+	}
+}
+
+// A script sees the cluster in its parameter, however the command line names it. A default of its own precedes the file.
+func TestAScriptSeesItsBrokers(t *testing.T) {
+	t.Parallel()
+	d := replayDir{t, t.TempDir()}
+	config := " --command-config " + d.write("client.properties", "bootstrap.servers=127.0.0.1:1, 127.0.0.1:2\n")
+	const scenario = `scenario("s", produce("t"), rate = 1, duration = "1s")`
+	own := d.write("own.star", `param("brokers", "127.0.0.1:3")`+"\n"+scenario)
+	for args, want := range map[string]struct {
+		brokers string
+		expires bool
+	}{
+		"@std/stress.star":                                         {"", true},
+		"@std/stress.star" + config:                                {"127.0.0.1:1,127.0.0.1:2", false},
+		"@std/stress.star -p brokers=127.0.0.1:4" + config:         {"127.0.0.1:4", false},
+		own + config:                                               {"127.0.0.1:3", false},
+		d.write("none.star", scenario) + " -p brokers=127.0.0.1:4": {"127.0.0.1:4", false},
+	} {
+		var notes bytes.Buffer
+		f := &scriptFlags{}
+		cmd := scriptCommand("plan", "", "", "", io.Discard, &notes, f, func(cmd *cobra.Command, cl commandLine) error {
+			path, settings, err := oneScript(cmd, cl, f)
+			if err != nil {
+				return err
+			}
+			l, err := load(t.Context(), cmd, path, f, settings, &notes)
+			if err == nil && (strings.Join(l.brokers, ",") != want.brokers || (len(l.plan.Topics()[0].Config) > 0) != want.expires) {
+				t.Errorf("%s: brokers %v, topics %v", args, l.brokers, l.plan.Topics())
+			}
+			return err
+		})
+		cmd.SetArgs(strings.Fields(args))
+		if err := cmd.Execute(); err != nil {
+			t.Errorf("%s: %v\n%s", args, err, &notes)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/shape"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -99,6 +100,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	if opts.Registry != nil {
 		options.Decode = opts.Registry.Decoder(context.WithoutCancel(ctx))
 		options.HasSubject = func(subject string) (bool, error) { return opts.Registry.HasSubject(ctx, subject) }
+		options.Layout = func(subject string) (shape.Layout, error) { return opts.Registry.Layout(ctx, subject) }
 	}
 	if !opts.Quiet {
 		options.Progress = progress.Show

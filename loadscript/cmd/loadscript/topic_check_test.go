@@ -56,17 +56,17 @@ func TestATopicOfLibrdkafkaIsLoadedWithItsKeys(t *testing.T) {
 	}
 }
 
-func TestAMinorityOfATopicsRecordsMayBeMalformed(t *testing.T) {
+func TestConditionsNameFieldsOfTheRegisteredSchema(t *testing.T) {
 	t.Parallel()
-	c, d := newTopicCluster(t, kgo.StringRecord(`{"id":1}`)), replayDir{t, t.TempDir()}
-	flows := func(valid, malformed int) string {
-		return fmt.Sprintf(`produce("t", value = {"id": 2}, weight = %d), produce("t", value = "not json", weight = %d), `+
-			`rate = "1000/s", duration = "100ms"`, valid, malformed)
+	// The record has a schema ID, the index of the message, and id = "a".
+	c, d := newTopicCluster(t, kgo.SliceRecord([]byte("\x00\x00\x00\x00\x01\x00\x0a\x01a"))), replayDir{t, t.TempDir()}
+	registry := listRegistry(t, registered{Subject: "t-value", Type: "PROTOBUF",
+		Schema: `syntax = "proto3"; message I { string id = 1; optional string error_code = 2; }`})
+	expecting := func(condition string) string {
+		return d.run(fmt.Sprintf(`consume("t", expect = %q), duration = "100ms"`, condition)) + registry
 	}
-	c.expect(d.run(flows(1, 99)), plan.ExitConfig, `values\s+are\s+JSON`)
-	c.expect(d.run(flows(1, 1)), plan.ExitConfig, `values\s+are\s+JSON`)
-	if n := len(c.records()); n != 1 {
-		t.Fatalf("the topic has %d records", n)
-	}
-	c.expect(d.run(flows(99, 1)), plan.ExitPass, "")
+	c.expect(expecting("value.errorCode missing"), plan.ExitConfig, `did\s+you\s+mean\s+value.error_code`)
+	c.expect(expecting("value.errorCode missing")+" --skip-topic-check", plan.ExitPass, "")
+	c.expect(expecting("value.error_code missing"), plan.ExitPass, "")
+	c.expect(expecting("value.id exists"), plan.ExitPass, `without\s+presence`)
 }

@@ -62,13 +62,15 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 			r.Trends = append(r.Trends, out)
 		}
 		for _, t := range ev.plan.Thresholds {
-			r.Thresholds = append(r.Thresholds, ev.Threshold(r, t))
+			r.Thresholds = append(r.Thresholds, ev.skipVacuous(t, ev.Threshold(r, t)))
 		}
 		r.Targets = ev.targets(r)
 		ev.addImplied(r, ev.outcome.Interrupted)
 		ev.impliedDrain(r)
 		ev.replies(r)
 		ev.verifyHook(r)
+		findings, warnings := ev.unsentFlows()
+		ev.outcome.Findings, ev.outcome.Warnings = append(ev.outcome.Findings, findings...), append(ev.outcome.Warnings, warnings...)
 	}
 	notes, findings := ev.watchedGroups(r)
 	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)

@@ -28,7 +28,8 @@ type Outcome struct {
 
 	ProbeRecords int64 // acknowledged before the load
 
-	Topics    []Topic // in script order
+	Topics    []Topic    // in script order
+	Producers []Producer // in script order; nil in the segments of earlier releases
 	Consumers Consumers
 	Watched   map[string]groupwatch.Result // only groups that could be measured
 	Replies   reply.Totals                 // for a scenario with replies(…)
@@ -50,6 +51,14 @@ type Topic struct {
 	Replication int
 	Settings    workload.Settings
 	Stalls      []measure.StallTracker // one per partition
+}
+
+// Producer is what one produce flow sent.
+type Producer struct {
+	Sent   int64 `json:"sent"` // records of the load, including the warm-up
+	Probes int64 `json:"probes,omitempty"`
+	// Malformed says, for each topic whose consumers cannot read the flow's records, why not.
+	Malformed map[string]string `json:"malformed,omitempty"`
 }
 
 // Consumer is what one consume flow achieved.

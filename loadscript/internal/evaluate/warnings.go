@@ -14,7 +14,8 @@ import (
 
 // warnings returns what the verdict must state besides its failures. The checks and the validity of r must be set.
 func (ev *Evaluator) warnings(r *report.Scenario) []report.Warning {
-	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), ev.outcome.Warnings, ev.uncheckedOutputs(r))
+	return slices.Concat(ev.allowedViolations(r), ev.notSustained(r), ev.uncheckedRecords(r), ev.outcome.Warnings,
+		ev.malformedRecords(), ev.uncheckedOutputs(r))
 }
 
 // allowedViolations states the violations of the invariants that the scenario does not require.

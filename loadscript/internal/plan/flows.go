@@ -106,6 +106,14 @@ func (s *Scenario) ShareOf(i int) float64 {
 	return 1 / float64(len(s.Produce))
 }
 
+// HasExplicitShare reports whether the script gives the flow itself a weight or a rate. A step has only its lifecycle's.
+func (p *Produce) HasExplicitShare() bool {
+	if p.Replay != nil {
+		return p.Replay.Weighted
+	}
+	return p.Step == nil && (p.Weight > 0 || p.Rate > 0)
+}
+
 // FitCount makes the only stage last until Count records are due.
 func (s *Scenario) FitCount() {
 	if st := &s.Stages[0]; st.From > 0 { // rounded down, so that no further record becomes due

@@ -133,32 +133,41 @@ func Reachable(steps []*Step, from int) []bool {
 // PredictSteps sets the Visits and Ages of a lifecycle's steps. It returns false if an entity would take more than
 // MaxMeanSteps on average.
 func PredictSteps(steps []*Step) bool {
-	// Each round moves the entities that remain by one step.
-	at, next := make([]float64, len(steps)), make([]float64, len(steps))
+	at := make([]float64, len(steps))
 	at[0] = 1
 	total, remaining := 0.0, 1.0
-	for round := 0; remaining > 1e-9; round++ {
-		total, remaining = total+remaining, 0
+	for round := 0; remaining > negligibleEntities; round++ {
+		total += remaining
 		// The limit on the rounds catches a long loop that few entities enter.
 		if total > MaxMeanSteps || round > 25*MaxMeanSteps {
 			return false
 		}
-		clear(next)
 		for i, st := range steps {
 			st.Visits += at[i]
-			for _, b := range st.Next {
-				if b.To != End {
-					next[b.To] += at[i] * b.Probability
-					remaining += at[i] * b.Probability
-				}
-			}
 		}
-		at, next = next, at
+		at, remaining = advance(steps, at)
 	}
 	for i, ages := range sampleAges(steps) {
 		steps[i].Visits, steps[i].Ages = math.Round(steps[i].Visits*1e6)/1e6, summarizeAges(ages)
 	}
 	return true
+}
+
+// negligibleEntities is the fraction of the entities that a prediction may leave unfinished.
+const negligibleEntities = 1e-9
+
+// advance takes the fraction of the entities that is at each step, and moves them by one step. remaining is the sum of next.
+func advance(steps []*Step, at []float64) (next []float64, remaining float64) {
+	next = make([]float64, len(steps))
+	for i, st := range steps {
+		for _, b := range st.Next {
+			if b.To != End {
+				next[b.To] += at[i] * b.Probability
+				remaining += at[i] * b.Probability
+			}
+		}
+	}
+	return next, remaining
 }
 
 // sampleAges simulates entities, and returns for each step the ages in seconds at which they took it. The seed is fixed,

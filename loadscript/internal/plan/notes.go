@@ -7,7 +7,9 @@ import (
 
 // Notes returns warnings about constructs that are valid but probably unintended.
 func (p *Plan) Notes() (list []Problem) {
+	required := p.judgesApplication()
 	for i := range p.Scenarios {
+		list = append(list, p.Scenarios[i].unsentSteps(required)...)
 		for _, st := range p.Scenarios[i].Stages {
 			if st.Note != "" {
 				list = append(list, Problem{Pos: st.Pos, Message: st.Note, Example: `shape.curve(…, column = "NAME")`})

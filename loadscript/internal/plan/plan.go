@@ -78,6 +78,8 @@ type Scenario struct {
 	MoreReplies []*Replies `json:"more_replies,omitempty"`
 	// AllowRepeatedIDs says that the application does not deduplicate by anything that each run repeats.
 	AllowRepeatedIDs bool `json:"allow_repeated_ids,omitempty"`
+	// RequiresSteps makes the run invalid if a planned step sends no record. A sweep and Plan.WithRequiredSteps set it.
+	RequiresSteps bool `json:"requires_steps,omitempty"`
 }
 
 // Topic is a topic that the run creates if it is missing. Two uses of the same name share one Topic value.

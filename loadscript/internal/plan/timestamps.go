@@ -74,18 +74,9 @@ func signed(d time.Duration) string {
 	return "+" + FormatDuration(d)
 }
 
-// EventAge returns how far the timestamp of a record for the topic can precede the start of a load that begins at start.
-func (s *Scenario) EventAge(topic string, start time.Time) (age time.Duration) {
-	for i := range s.Produce {
-		if p := &s.Produce[i]; p.Topic.Name == topic {
-			age = max(age, p.eventAge(start))
-		}
-	}
-	return age
-}
-
-// eventAge is EventAge for one flow. It is negative if all timestamps are in the future.
-func (p *Produce) eventAge(start time.Time) time.Duration {
+// EventAge returns how far the flow's timestamps can precede a load that begins at start. It is negative if they are all in
+// the future.
+func (p *Produce) EventAge(start time.Time) time.Duration {
 	r := p.Replay
 	switch {
 	case r == nil && p.Timestamps == nil:
@@ -106,5 +97,5 @@ func (p *Produce) backdates() bool {
 	if r := p.Replay; r != nil && r.Timestamps == "recorded" {
 		return r.OldestMs > 0
 	}
-	return p.eventAge(time.Time{}) > 0
+	return p.EventAge(time.Time{}) > 0
 }

@@ -75,6 +75,8 @@ type endLine struct {
 	// Groups has all figures of the watched groups. Earlier releases wrote only Watched.
 	Groups map[string]groupwatch.Result `json:"watched_groups,omitempty"`
 
+	Producers []evaluate.Producer `json:"producers,omitempty"` // in script order; earlier releases did not write them
+
 	Wire      report.Wire       `json:"wire,omitzero"`
 	Breakdown measure.Breakdown `json:"breakdown,omitzero"`
 }

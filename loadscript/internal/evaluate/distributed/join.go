@@ -33,6 +33,7 @@ func (g *merger) result() (report.Scenario, error) {
 	if err != nil {
 		return report.Scenario{}, err
 	}
+	o.Producers = g.joinProducers()
 	g.joinConsumers(o, ledgers)
 	checkDeliveries(o)
 	if len(g.plan.Consume) > 0 && len(g.ends) > 1 {
@@ -141,6 +142,23 @@ func (g *merger) joinTopics(o *evaluate.Outcome) (map[string]*ledger.Topic, erro
 		o.Topics, o.Verdicts = append(o.Topics, topic), append(o.Verdicts, joined.Verify(logStart))
 	}
 	return ledgers, nil
+}
+
+// joinProducers sums what each produce flow sent in all segments. It returns nil unless every segment says so.
+func (g *merger) joinProducers() []evaluate.Producer {
+	sums := make([]evaluate.Producer, len(g.plan.Produce))
+	for _, e := range g.ends {
+		if len(e.Producers) != len(sums) {
+			return nil
+		}
+		for i, p := range e.Producers {
+			sums[i].Sent, sums[i].Probes = sums[i].Sent+p.Sent, sums[i].Probes+p.Probes
+			if len(p.Malformed) > 0 {
+				sums[i].Malformed = p.Malformed
+			}
+		}
+	}
+	return sums
 }
 
 // joinConsumers sums what each consume flow received in all segments.

@@ -85,7 +85,7 @@ func (w *Writer) End(scenario int, f Final) {
 	o, metrics := f.Outcome, f.Metrics.State()
 	e := &endLine{
 		Scenario: scenario, Started: f.Started, Tallies: metrics.Counters, Series: metrics.Series, Errors: metrics.Errors,
-		Counts: o.Counts, Entities: o.Entities,
+		Counts: o.Counts, Entities: o.Entities, Producers: o.Producers,
 		Drain: o.Drain, Findings: o.Findings, Notes: o.Notes, Cores: o.Cores, Probes: o.ProbeRecords,
 		Seconds: f.CPU.Seconds, Busy: f.CPU.Busy, CutNs: int64(f.Schedule.StoppedAt), Watched: map[string][2]int64{},
 		Wire: metrics.Wire, Breakdown: metrics.Breakdown, Warnings: o.Warnings,

@@ -28,6 +28,7 @@ const (
 	NotChecked       WarningKind = "not_checked"
 	Slow             WarningKind = "slow"
 	Imprecise        WarningKind = "imprecise"
+	Malformed        WarningKind = "malformed"
 )
 
 // Warns reports whether the scenario has a warning of the given kind.

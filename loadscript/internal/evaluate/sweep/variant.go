@@ -58,7 +58,9 @@ func (v *Variant) At(rate float64) *plan.Plan {
 	p := *v.Plan
 	p.Scenarios = slices.Clone(p.Scenarios)
 	_ = p.ScaleRate(rate) // fails only without a rate, which CheckPlan refuses
-	if s := &p.Scenarios[0]; len(v.SLO) > 0 {
+	s := &p.Scenarios[0]
+	s.RequiresSteps = true // a rate that held for the first steps alone is not the capacity
+	if len(v.SLO) > 0 {
 		s.Thresholds, s.Trends = v.SLO, nil
 	}
 	p.Params = slices.DeleteFunc(slices.Clone(p.Params), func(p plan.Param) bool { return p.Name == "rate" })

@@ -128,6 +128,7 @@ type Stream struct {
 	producer  uint32
 	partition int32
 	sent      atomic.Int64
+	young     atomic.Bool
 
 	mu      sync.Mutex
 	acked   spans // mu guards this and the fields below
@@ -144,6 +145,9 @@ func (t *Topic) Stream(producer uint32, partition int32) *Stream {
 	}
 	return l
 }
+
+// SetYoung says whether all records of the stream are too young for retention. The log start offset then excuses none.
+func (l *Stream) SetYoung(young bool) { l.young.Store(young) }
 
 // Sent allocates the next sequence number. Call it before the client can send the record.
 func (l *Stream) Sent() int64 { return l.sent.Add(1) - 1 }

@@ -310,6 +310,9 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 			stream := streams[producer]
 			stream.mu.Lock()
 			g := gap{reader: r, part: p, stream: stream, set: p.stream(producer), aborted: aborted, logStart: start, found: &gaps}
+			if stream.young.Load() {
+				g.logStart = 0
+			}
 			stream.acked.minus(g.set, g.missing)
 			g.set.both(&stream.failed, g.rejected)
 			if r.committed {

@@ -162,6 +162,13 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 		if s.opts.On != nil {
 			problems = append(problems, p.CheckOn(*s.opts.On)...)
 		}
+		for _, pr := range checkFields(p) {
+			if pr.Warning {
+				out.Notes = append(out.Notes, pr)
+			} else {
+				problems = append(problems, pr)
+			}
+		}
 		for _, pr := range problems {
 			if len(p.Scenarios) == 0 && s.diags.incomplete {
 				break // "no scenario" would be a follow-on error

@@ -30,9 +30,10 @@ type Options struct {
 	Interrupted func() bool                   // reports whether cleanup should stop waiting for other runs
 	BrokerDied  func() bool                   // reports whether cleanup is pointless
 
-	// Sampled receives the records of other producers that Inspect reads. Unless it is nil, Inspect retries unread
-	// topics until its context ends.
+	// Sampled receives the records of other producers that Inspect reads. It may be nil.
 	Sampled func(*kgo.Record)
+	// RetryUnread makes Inspect retry the topics that it could not read, until its context ends.
+	RetryUnread bool
 }
 
 // Existing describes a topic that was there before the run.

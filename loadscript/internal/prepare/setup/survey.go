@@ -86,7 +86,7 @@ func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
 	if err != nil {
 		return fmt.Errorf("%w: inspecting the topics: %w", kclient.ErrUnreachable, err)
 	}
-	if fx.opts.Sampled != nil {
+	if fx.opts.RetryUnread {
 		fx.retryUnread(ctx, origins)
 	}
 	var occupied []string

@@ -35,6 +35,7 @@ func newEncoder(s *plan.Schema) (schema.Encoder, error) {
 // Decoder converts a binary value without a schema ID to JSON. It is safe for concurrent use.
 type Decoder interface {
 	Decode(dst, body []byte) ([]byte, error)
+	shape.Layout
 }
 
 // NewDecoder returns the decoder of an Avro or Protobuf schema, or nil if s is nil.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/shape"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
@@ -49,4 +50,26 @@ func (r *Registry) complete(ctx context.Context, name string, v registryclient.V
 		}
 	}
 	return s, imports, err
+}
+
+// Layout describes the decoded records of a subject's latest version. It returns nil for a JSON Schema, and if the registry
+// lacks or denies the subject.
+func (r *Registry) Layout(ctx context.Context, subject string) (shape.Layout, error) {
+	defer r.client.Close()
+	latest, err := r.result(r.client.Version(ctx, subject, registryclient.Latest))
+	if isRefusal(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, imports, err := r.complete(ctx, subject, latest)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := registryclient.Parse(latest, imports)
+	if err != nil {
+		return nil, err
+	}
+	return parsed.Layout(), nil
 }

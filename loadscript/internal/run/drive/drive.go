@@ -25,7 +25,7 @@ import (
 // Cancelling ctx stops the run gracefully (D4).
 func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	opts.defaults()
-	p = p.WithPartitioners(opts.Hooks != nil || opts.Operation != nil)
+	p = p.WithPartitioners(opts.Hooks != nil || opts.Operation != nil).WithRequiredSteps(opts.Verify != nil)
 	begun := time.Now()
 	res := &report.Results{
 		Schema: report.SchemaVersion, RunID: fmt.Sprintf("%016x", opts.RunID),
@@ -112,9 +112,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 	res.Cluster.Config = setup.BrokerConfig(connectCtx, admin, meta.Brokers.NodeIDs())
 	check := &topicCheck{opts: opts, clusterID: meta.Cluster, profiles: map[string]*topiccheck.Profile{}}
 	setupOpts := opts.setup(ctx)
-	if !opts.SkipTopicCheck {
-		setupOpts.Sampled = check.observe
-	}
+	setupOpts.Sampled, setupOpts.RetryUnread = check.observe, !opts.SkipTopicCheck
 	fixtures := setup.Open(ctx, client, admin, setupOpts, res.Cluster.Nodes)
 	defer fixtures.Close(context.WithoutCancel(ctx))
 	if err := fixtures.Inspect(connectCtx, p); err != nil {
@@ -153,6 +151,7 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 			s.position.round, s.checkpoints = number, saved
 			s.checkpointer.frequent = opts.FrequentCheckpoints
 			s.outcome.Warnings = append(maskingWarnings(&p.Scenarios[i]), check.warnings[&p.Scenarios[i]]...)
+			s.malformed = check.malformed[&p.Scenarios[i]]
 			r = append(r, s)
 			done[i] = true
 		}

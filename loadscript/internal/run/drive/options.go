@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/streambus/streambus/internal/shape"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/prepare/setup"
 	"github.com/streambus/streambus/loadscript/internal/run/fault"
@@ -63,6 +64,8 @@ type Options struct {
 	SkipTopicCheck bool
 	// HasSubject reports whether the registry has a subject. It is nil without a registry, and needs Decode.
 	HasSubject func(subject string) (bool, error)
+	// Layout describes the records of a subject's latest version, or returns nil. It is nil without a registry.
+	Layout func(subject string) (shape.Layout, error)
 
 	// Decode lets replies(…) read records that have a registered schema. It is nil without a registry.
 	Decode Decode

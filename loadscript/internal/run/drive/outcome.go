@@ -22,6 +22,16 @@ func (s *scenario) topicOutcomes() (list []evaluate.Topic) {
 	return list
 }
 
+// producerOutcomes returns what each produce flow has sent so far.
+func (s *scenario) producerOutcomes() []evaluate.Producer {
+	list := make([]evaluate.Producer, len(s.plan.Produce))
+	for _, sh := range s.shards {
+		p := &list[sh.number]
+		p.Sent, p.Probes, p.Malformed = p.Sent+sh.sent.Load(), p.Probes+sh.probes.Load(), s.malformed[sh.number]
+	}
+	return list
+}
+
 // outcome returns what the flow has achieved so far.
 func (f *consumeFlow) outcome() evaluate.Consumer {
 	c := evaluate.Consumer{
@@ -47,6 +57,7 @@ func (f *consumeFlow) outcome() evaluate.Consumer {
 func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
 	o := s.outcome
 	o.Topics, o.Consumers, o.ShareGroups = s.topicOutcomes(), nil, nil
+	o.Producers = s.producerOutcomes()
 	for _, f := range s.consumers {
 		o.Consumers = append(o.Consumers, f.outcome())
 		if f.share != nil {

@@ -189,6 +189,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 		for _, partition := range slices.Sorted(maps.Keys(s.records)) {
 			wg.Add(1)
 			sent.Add(1)
+			s.builder.shard.probes.Add(1)
 			s.client.Produce(ctx, s.builder.shard.replies.probe(new(s.records[partition])), func(r *kgo.Record, err error) {
 				defer wg.Done()
 				if n := completed.Add(1); !again {

@@ -46,6 +46,8 @@ type shard struct {
 	pool        sync.Pool   // of *record
 	closed      atomic.Bool // errors are final from now on
 
+	sent, probes atomic.Int64 // records passed to the clients
+
 	// byKey says that a record's key chooses its client. Such a shard is the only one of its flow, so it reads all rows in
 	// their order, and the rows of one key cannot overtake each other.
 	byKey bool
@@ -156,7 +158,7 @@ func (s *scenario) openProducers() error {
 				sh.keepBytes = 2*int(flow.Value.MeanSize()) + 1024
 			}
 			sh.pool.New = func() any { return sh.newRecord() }
-			s.shards = append(s.shards, sh)
+			s.shards, state.shards = append(s.shards, sh), append(state.shards, sh)
 			if flow.Step != nil {
 				s.joinLifecycle(sh, worker, shards)
 			}
@@ -373,6 +375,7 @@ func (rec *record) markSent(now time.Duration) {
 	sh.delay.Record(rec.slot, late)
 	slot := sh.slot(rec.slot)
 	slot.Sent.Add(1)
+	sh.sent.Add(1)
 	if late > measure.LateTolerance {
 		slot.Late.Add(1)
 	}

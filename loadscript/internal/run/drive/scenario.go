@@ -35,6 +35,7 @@ type scenario struct {
 	watched   watchedGroups
 	incidents incidents
 	replies   replyReaders // nil without replies(…)
+	malformed malformedFlows
 
 	meter   *meter
 	partial *distributed.Writer
@@ -74,6 +75,7 @@ type topicState struct {
 	created     bool // created by this run
 	begin       []int64
 	ledger      *ledger.Topic
+	shards      []*shard               // that write to it
 	stalls      []measure.StallTracker // by partition
 	counters    []measure.Partition
 	ends        logEnds

@@ -33,8 +33,12 @@ type topicCheck struct {
 	profiles map[string]*topiccheck.Profile
 	existing map[string]setup.Existing
 	// warnings holds what could not be checked, for the verdict of each scenario.
-	warnings map[*plan.Scenario][]report.Warning
+	warnings  map[*plan.Scenario][]report.Warning
+	malformed map[*plan.Scenario]malformedFlows
 }
+
+// malformedFlows holds evaluate.Producer.Malformed by the index of the produce flow.
+type malformedFlows map[int]map[string]string
 
 func (c *topicCheck) warn(s *plan.Scenario, check, why string) {
 	w := report.Warning{Kind: report.NotChecked, Check: check, Text: "the " + check + " were not checked: " + why}
@@ -85,9 +89,13 @@ func writers(s *plan.Scenario) (list []writer) {
 }
 
 func (c *topicCheck) run(p *plan.Plan) error {
-	c.warnings = map[*plan.Scenario][]report.Warning{}
+	c.warnings, c.malformed = map[*plan.Scenario][]report.Warning{}, map[*plan.Scenario]malformedFlows{}
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
+		c.malformed[s] = malformedFlows{}
+		if err := c.checkConditions(s); err != nil {
+			return err
+		}
 		var topics []string
 		byTopic := map[string][]writer{}
 		for _, w := range writers(s) {
@@ -111,23 +119,38 @@ func (c *topicCheck) run(p *plan.Plan) error {
 	return nil
 }
 
-// checkTopic judges the writers of one topic together. A minority of their records may be in another format, because a
-// test can send malformed records on purpose. No writer may misplace keys.
+// maxMalformed is the fraction of a topic's records that a script may send in another format, to test the consumers.
+const maxMalformed = 0.05
+
+// checkTopic judges the writers of one topic together. No writer may misplace keys. A few records may be in another
+// format, but only from flows that the script has made small: any other flow has more likely lost its encoder by mistake.
 func (c *topicCheck) checkTopic(s *plan.Scenario, list []writer) error {
 	var total, malformed float64
 	var reason error
+	deliberate := true
 	for _, w := range list {
 		share := s.ShareOf(w.source)
 		total += share
-		err := c.check(s, w)
-		if errors.As(err, new(formatError)) {
+		switch err := c.check(s, w); {
+		case errors.As(err, new(formatError)):
 			malformed, reason = malformed+share, cmp.Or(reason, err)
-		} else if err != nil {
+			deliberate = deliberate && s.Produce[w.source].HasExplicitShare()
+			if c.malformed[s][w.source] == nil {
+				c.malformed[s][w.source] = map[string]string{}
+			}
+			c.malformed[s][w.source][w.topic] = err.Error()
+		case err != nil && !c.opts.SkipTopicCheck:
 			return err
 		}
 	}
-	if reason == nil || 2*malformed >= total {
+	switch {
+	case reason == nil || c.opts.SkipTopicCheck:
+		return nil
+	case malformed == total:
 		return reason
+	case !deliberate || malformed > (maxMalformed+1e-9)*total:
+		return fmt.Errorf("%s of the records would be malformed, which only a produce(…) or replay(…) with an explicit weight or rate "+
+			"may send, up to %s in all: %w", plan.FormatPercent(malformed/total), plan.FormatPercent(maxMalformed), reason)
 	}
 	c.opts.Note("%s of the records do not fit topic %s, and are sent as a test of malformed records; %v",
 		plan.FormatPercent(malformed/total), list[0].topic, reason)
@@ -137,12 +160,13 @@ func (c *topicCheck) checkTopic(s *plan.Scenario, list []writer) error {
 // formatError says that a topic's consumers cannot read a writer's records.
 type formatError struct{ error }
 
+// check returns why a writer does not fit its topic. With SkipTopicCheck it looks only for a formatError, in whatever could
+// be read, so that the verdict can count the malformed records.
 func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	flow, held := &s.Produce[w.source], c.profiles[w.topic]
 	existing, exists := c.existing[w.topic]
 	switch {
 	case c.opts.SkipTopicCheck:
-		return nil
 	case kclient.IsDenied(existing.Unread):
 		c.warn(s, "format and key placement of topic "+w.topic, "that needs the Read ACL")
 	case existing.Unread != nil:
@@ -161,20 +185,19 @@ func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	for i := range samples {
 		sent.Add(&samples[i])
 	}
-	if flow.Replay != nil {
-		err = c.checkReplay(flow.Replay, sent, held, partitions)
-	}
-	if err != nil {
-		return err
-	}
-	if r := flow.Replay; r != nil && !r.HasSchemas && !c.isSource(r) && !c.opts.Dedicated && sent.HasSchemaIDs() {
-		c.warn(s, "schema IDs of topic "+r.Topic, "the capture has no schemas, and they may mean others on this cluster")
+	if r := flow.Replay; r != nil && !c.opts.SkipTopicCheck {
+		if err := c.checkReplay(r, sent, held, partitions); err != nil {
+			return err
+		}
+		if !r.HasSchemas && !c.isSource(r) && !c.opts.Dedicated && sent.HasSchemaIDs() {
+			c.warn(s, "schema IDs of topic "+r.Topic, "the capture has no schemas, and they may mean others on this cluster")
+		}
 	}
 	if !exists {
 		return nil
 	}
 	byKey := flow.UsesHash() && partitions == existing.Partitions
-	if err := topiccheck.CheckPlacement(sent, held, max(existing.Partitions, 1), byKey); err != nil {
+	if err := topiccheck.CheckPlacement(sent, held, max(existing.Partitions, 1), byKey); err != nil && !c.opts.SkipTopicCheck {
 		return err
 	}
 	if err := topiccheck.CheckFormat(sent, held); err != nil {

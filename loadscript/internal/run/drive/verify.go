@@ -104,8 +104,10 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 	if a.plan.IsDeadLetterTopic(f.plan.Name) {
 		return f.ledger.Verify(nil), a.readDeadLetters(ctx, f)
 	}
-	expires := f.expires(a.plan, a.clocks.Load.Now())
-	err := a.ensureRead(ctx, f, expires)
+	elapsed := a.clocks.Load.Now()
+	expires := f.expires(a.plan, elapsed)
+	someYoung := f.markYoung(a.plan, elapsed)
+	err := a.ensureRead(ctx, f, expires && !someYoung)
 	var starts []int64
 	if expires {
 		// on error, no record counts as expired, which is the strict choice
@@ -122,25 +124,8 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 	return v, err
 }
 
-// expires reports whether retention may have deleted some of the scenario's records once it has run for the given time.
-func (f *topicState) expires(sc *plan.Scenario, elapsed time.Duration) bool {
-	age := elapsed + maxClockSkew(sc.Faults)
-	if f.settings["message.timestamp.type"] != "LogAppendTime" {
-		age += sc.EventAge(f.plan.Name, time.Now().Add(-elapsed))
-	}
-	return f.settings.Expires(age)
-}
-
-// maxClockSkew returns the largest skew that the faults apply to a broker's clock, on which retention depends.
-func maxClockSkew(faults []plan.Fault) (skew time.Duration) {
-	for _, f := range faults {
-		skew = max(skew, f.Skew.Abs(), maxClockSkew(f.Choices))
-	}
-	return skew
-}
-
 // ensureRead finds a consumer that read the whole topic, or else reads the topic back. expires reports whether
-// retention may have deleted records.
+// retention may have deleted the records of every flow.
 func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) error {
 	if died(a.opts.Dead) {
 		return fmt.Errorf("%w: the broker has exited", kclient.ErrUnreachable)

@@ -56,12 +56,14 @@ func (w *violationWatcher) watch(ctx context.Context) {
 // retention cannot explain it.
 func (w *violationWatcher) check(ctx context.Context, f *topicState) ledger.Verdict {
 	v := f.ledger.Violations(nil)
-	expires := f.expires(w.run.plan, w.run.clocks.Load.Now())
+	elapsed := w.run.clocks.Load.Now()
+	expires := f.expires(w.run.plan, elapsed)
 	switch {
 	case w.run.opts.Segment.Distributed(): // another segment may have read them
 		v.Lost = 0
 	case v.Lost > 0 && expires:
 		v.Lost = 0
+		f.markYoung(w.run.plan, elapsed)
 		// Retention may advance during the check, so the start offsets count only if they are the same afterwards.
 		if starts := w.logStart(ctx, f); starts != nil {
 			if retained := f.ledger.Violations(starts); retained.Lost == 0 || slices.Equal(starts, w.logStart(ctx, f)) {

@@ -1,0 +1,51 @@
+package evaluate
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/measure/reply"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// skipVacuous withdraws the pass of a threshold that held only because it had nothing to judge. The verdict then warns of
+// it. It does not fail, because the absence of a rebalance or of a backlog is no defect.
+func (ev *Evaluator) skipVacuous(t plan.Threshold, got report.Threshold) report.Threshold {
+	if why := ev.nothingToJudge(t); why != "" && got.Pass && got.Value == 0 {
+		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated", Detail: why}
+	}
+	return got
+}
+
+// nothingToJudge says what a threshold's period lacked, if its metric is 0 without that. Other metrics have no value
+// without samples, and so fail.
+func (ev *Evaluator) nothingToJudge(t plan.Threshold) string {
+	lo, hi := ev.slots(t)
+	var lacks bool
+	var why string
+	switch m := t.Metric; {
+	case m == "errors.rate", m == "dropped", m == "late", m == "produce.unavailable":
+		c := ev.metrics.Sum(lo, hi, t.Topic)
+		lacks, why = c.Sent+c.Dropped == 0, "no record was due"
+	case strings.HasPrefix(m, "reply.missing"):
+		c := reply.Sum(ev.outcome.Replies.Slots[lo:hi])
+		lacks, why = c.Answered+c.Missing == 0, "no request expected a reply"
+	case m == "reply.repeated", m == "reply.diverted_rate", strings.HasPrefix(m, "reply.wrong"):
+		// Where requests must get no reply, the absence of replies is what reply.wrong checks.
+		forbids := strings.HasPrefix(m, "reply.wrong") && ev.outcome.Replies.Filtered > 0
+		lacks, why = reply.Sum(ev.outcome.Replies.Slots[lo:hi]).Received == 0 && !forbids, "no reply came"
+	case m == "consume.wrong":
+		lacks, why = !slices.ContainsFunc(ev.outcome.Consumers, func(f Consumer) bool {
+			return selects(t, f.Plan) && f.Plan.ChecksContent() && f.Delivered > 0
+		}), "no record was delivered"
+	case strings.HasPrefix(m, "share."):
+		lacks, why = ev.sumShareGroups(t.Group).Deliveries == 0, "no record was delivered"
+	case m == "rebalance.duration":
+		lacks, why = len(ev.outcome.Consumers.rebalanceTimes(t.Group, period(ev.schedule, t))) == 0, "there was no rebalance"
+	}
+	if !lacks {
+		return ""
+	}
+	return why
+}
