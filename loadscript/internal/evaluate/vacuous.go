@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/measure/reply"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -12,22 +13,30 @@ import (
 // skipVacuous withdraws the pass of a threshold that held only because it had nothing to judge. The verdict then warns of
 // it. It does not fail, because the absence of a rebalance or of a backlog is no defect.
 func (ev *Evaluator) skipVacuous(t plan.Threshold, got report.Threshold) report.Threshold {
-	if why := ev.nothingToJudge(t); why != "" && got.Pass && got.Value == 0 {
+	if why := ev.nothingToJudge(t, got.Value); why != "" && got.Pass {
 		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated", Detail: why}
 	}
 	return got
 }
 
-// nothingToJudge says what a threshold's period lacked, if its metric is 0 without that. Other metrics have no value
+// nothingToJudge says what a threshold's period lacked, if its metric has a value without that. Other metrics have no value
 // without samples, and so fail.
-func (ev *Evaluator) nothingToJudge(t plan.Threshold) string {
+func (ev *Evaluator) nothingToJudge(t plan.Threshold, value float64) string {
 	lo, hi := ev.slots(t)
+	load := ev.metrics.Sum(lo, hi, t.Topic)
+	idle := load.Sent+load.Dropped == 0
+
 	var lacks bool
 	var why string
 	switch m := t.Metric; {
-	case m == "errors.rate", m == "dropped", m == "late", m == "produce.unavailable":
-		c := ev.metrics.Sum(lo, hi, t.Topic)
-		lacks, why = c.Sent+c.Dropped == 0, "no record was due"
+	case m == "errors.rate", m == "dropped", m == "late":
+		lacks, why = idle && value == 0, "no record was due"
+	case m == "produce.unavailable": // a stall that began earlier can reach into the period
+		lacks, why = idle && value <= float64(measure.MinStall), "no record was due"
+	case m == "consume.catch_up" && !ev.plan.Watches(t.Group):
+		lacks, why = !slices.ContainsFunc(ev.withBacklog(), func(f Consumer) bool {
+			return selects(t, f.Plan) && f.Backlog > 0
+		}), "there was no backlog"
 	case strings.HasPrefix(m, "reply.missing"):
 		c := reply.Sum(ev.outcome.Replies.Slots[lo:hi])
 		lacks, why = c.Answered+c.Missing == 0, "no request expected a reply"

@@ -103,6 +103,16 @@ func TestACheckThatSawNothingDoesNotPass(t *testing.T) {
 	}
 }
 
+func TestCatchingUpNeedsABacklog(t *testing.T) {
+	t.Parallel()
+	for start, says := range map[string]string{"1s": "was not checked: there was no backlog", "3s": ""} {
+		// A lifecycle sends no probes, which would be a backlog.
+		p := scripted(t, fmt.Sprintf(`lifecycle(step("a", "t", value = "a"), key = gen.entity(gen.uuid())), consume("t", start_after = %q), `+
+			`stages = [hold("2s", 0), hold("2s", 20)], thresholds = ["consume.catch_up < 1m"]`, start), plan.Defaults{})
+		expectVerdict(t, runVirtual(t, p), plan.ExitPass, says)
+	}
+}
+
 func TestOnlyASmallExplicitFlowMayBeMalformed(t *testing.T) {
 	t.Parallel()
 	const good, bad = `value = {"id": 2}`, `value = "text"`
