@@ -76,8 +76,8 @@ type Options struct {
 	Target Target
 }
 
-// Committer performs group commit for one disk. One goroutine writes and flushes, and two others prepare files. An
-// unlogged Committer serves logs that acknowledge without a flush: it has only the first goroutine, which writes
+// Committer performs group commit for one disk. One goroutine writes and flushes, and three others prepare and
+// wipe files. An unlogged Committer serves logs that acknowledge without a flush: it has only the first goroutine, which writes
 // segments and never syncs.
 //
 // Lock order: Committer.mu is a leaf, so it may be taken under a log's mutex.
@@ -97,6 +97,8 @@ type Committer struct {
 	queued, large int64
 	// markDue is set by the timer of markLater.
 	markDue bool
+	// rotationDue is set by runWipe.
+	rotationDue bool
 	// delay says how long the next group waits for more entries.
 	delay delay
 	// err is the first error, which is final (C4).
@@ -137,7 +139,7 @@ type Committer struct {
 
 	files    *supply        // nil if unlogged
 	wg       sync.WaitGroup // the commit goroutine
-	supplied sync.WaitGroup // the two goroutines that prepare files
+	supplied sync.WaitGroup // the goroutines that prepare and wipe files
 }
 
 // counters count flushed groups (if unlogged: written groups). They are updated before Target.Flushed.
@@ -235,6 +237,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 	c.wg.Go(c.run)
 	c.supplied.Go(func() { s.run(c.fail) })
 	c.supplied.Go(func() { s.runFill(c.fail) })
+	c.supplied.Go(c.runWipe)
 	return c, nil
 }
 
@@ -379,7 +382,7 @@ func (c *Committer) Recycle(p *Checkpoint) {
 // run is the commit goroutine. It takes, writes, flushes and publishes one group at a time.
 func (c *Committer) run() {
 	for {
-		group, ok := c.next()
+		group, rotate, ok := c.next()
 		if !ok {
 			c.abandon(nil)
 			return
@@ -387,7 +390,7 @@ func (c *Committer) run() {
 
 		begin := time.Now()
 		c.count.since.Store(int64(begin.Sub(processStart)))
-		err := c.step(group, begin)
+		err := c.step(group, rotate, begin)
 		c.count.since.Store(0)
 		c.count.busy.Add(int64(time.Since(begin)))
 		if err != nil {
@@ -406,8 +409,11 @@ func (c *Committer) run() {
 	}
 }
 
-// step commits and publishes a group. If the group is empty, step writes a mark instead.
-func (c *Committer) step(group []Entry, begin time.Time) error {
+// step commits and publishes a group. If the group is empty, step rotates or writes a mark instead.
+func (c *Committer) step(group []Entry, rotate bool, begin time.Time) error {
+	if rotate {
+		return c.rotateEarly()
+	}
 	if len(group) == 0 {
 		c.unmarked = false
 		return c.writeMark(false)
@@ -455,13 +461,17 @@ func (c *Committer) writeMark(rotate bool) error {
 	return c.out.write(c.cur, c.vec, c.cur.position(c.at))
 }
 
-// next waits for entries and takes a group, which is empty if a mark is due. ok is false when the goroutine should
-// exit.
-func (c *Committer) next() (group []Entry, ok bool) {
+// next waits for entries and takes a group, which is empty if a mark or a rotation is due. ok is false when the
+// goroutine should exit.
+func (c *Committer) next() (group []Entry, rotate, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.queue) == 0 && !c.markDue && !c.closing && c.err == nil {
+	for len(c.queue) == 0 && !c.markDue && !c.rotationDue && !c.closing && c.err == nil {
 		c.work.Wait()
+	}
+	if c.rotationDue && c.stopErr() == nil {
+		c.rotationDue = false
+		return nil, true, true
 	}
 	if len(c.queue) > 0 {
 		c.awaitPlugs()
@@ -471,14 +481,14 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	// if there is one, which it also does before it exits on Close.
 	if c.err != nil || len(c.queue) == 0 {
 		c.markDue = false
-		return nil, c.err == nil && c.unmarked
+		return nil, false, c.err == nil && c.unmarked
 	}
 
 	if c.logged() {
 		c.groups.follow(c.model, time.Now)
 	}
 	c.spare, c.queue = c.groups.take(c.spare[:0], c.queue)
-	return c.spare, true
+	return c.spare, false, true
 }
 
 // commit makes one group durable, or only writes it if the Committer is unlogged (C1, C3). It returns the number of placed
@@ -520,9 +530,7 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 		}
 	}
 
-	// The group is durable. The next frame begins on a new page, so that its write cannot tear this one.
-	c.frame = c.at
-	c.at = LSN(disk.PageUp(int64(c.at) + size))
+	c.advance(size)
 
 	// Tell the zero-fill that it competes with commits for the disk.
 	c.files.contended.Store(true)
@@ -530,10 +538,16 @@ func (c *Committer) commitFrame(group []Entry, syncs []disk.SyncOp) (err error) 
 		c.files.noteHeavyGroup()
 	}
 
-	c.fitGroups()
 	c.askForCheckpoint(group, size)
-	c.markLater()
 	return nil
+}
+
+// advance moves past a durable frame. The next frame begins on a new page, so that its write cannot tear this one.
+func (c *Committer) advance(frameBytes int64) {
+	c.frame = c.at
+	c.at = LSN(disk.PageUp(int64(c.at) + frameBytes))
+	c.fitGroups()
+	c.markLater()
 }
 
 // askForCheckpoint calls Full when the frames since the last checkpoint fill a file, so that files are recycled one at a
@@ -570,6 +584,7 @@ func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 		}
 	}
 
+	c.cur.reach = max(c.cur.reach, disk.PageUp(c.cur.position(c.at)+frameSize(group)))
 	err := c.out.flush(c.cur, c.vec, c.cur.position(c.at), placed)
 	clear(c.vec)
 	if err != nil {
@@ -589,7 +604,7 @@ func (c *Committer) rotate(frameBytes int64) error {
 	if !c.files.hasNext() {
 		c.o.Target.Full()
 	}
-	next, err := c.files.next(fileFor(frameBytes), c.cur.position(c.at))
+	next, err := c.files.next(fileFor(frameBytes), c.cur.position(c.at), c.cur.reach)
 	if err != nil {
 		return err
 	}

@@ -23,8 +23,8 @@
 //  6. awaitDelay may wait for a larger next group.
 //
 // Entries that arrive during these steps form the next group. Meanwhile the supply (supply.go) prepares the next
-// file, and recycles the files that a checkpoint (checkpoint.go) covers. The thresholds of all rules are in
-// tuning.go.
+// file, and recycles the files that a checkpoint (checkpoint.go) covers. Old frames that no new ones overwrite are
+// wiped (wipe.go). The thresholds of all rules are in tuning.go.
 //
 // frame.go describes the format of files, frames and marks.
 //
@@ -44,4 +44,5 @@
 //	C8  A frame is written concurrently with the batches that it places. If one of those writes is refused, the frame
 //	    counts as torn, and is overwritten by one that holds these batches, or by the mark that leads to it.
 //	C9  Zeros are written only to the prepared file, and are synced before the committer uses it.
+//	C10 No file holds a frame for more than a day, if checkpoints succeed.
 package commit

@@ -129,11 +129,15 @@ type file struct {
 
 	// written is as in spareFile. Frames do not advance it.
 	written int64
+	// old is as in spareFile. It does not include the frames of this use.
+	old oldFrames
+	// reach is the position after the furthest frame of this use, including a torn one (C8).
+	reach int64
 	// unsynced means that zeros were written after the header's sync.
 	unsynced bool
 }
 
-func (f *file) asSpare() spareFile { return spareFile{f.name, f.size, f.written} }
+func (f *file) asSpare() spareFile { return spareFile{f.name, f.size, f.written, f.old} }
 
 // Close closes both handles.
 func (f *file) Close() error {

@@ -23,19 +23,21 @@ var zeros = func() []byte {
 
 var zeroPages [fillChunk + disk.PageSize]byte
 
-// runFill writes the zeros of each prepared file, until stop.
+// runFill writes the zeros of each prepared file, and wipes its expired frames (wipe.go), until stop.
 func (s *supply) runFill(fail func(error)) {
 	for s.awaitUnwritten() && s.pace() {
-		f := s.claimReady()
+		f, from, to := s.claimChunk()
 		if f == nil {
 			continue
 		}
 		began := time.Now()
-		written, err := f.writeChunk()
+		err := f.writeZeros(from, to)
 		took := time.Since(began)
 
 		s.mu.Lock()
-		f.written = written
+		if err == nil {
+			f.zeroed(from, to)
+		}
 		f.unsynced = true
 		s.filling = false
 		if isShortage(err) {
@@ -68,11 +70,13 @@ func restAfter(took time.Duration, contended bool) time.Duration {
 	return max(idleChunkTime-took, 0)
 }
 
-// sleep returns after d, or when the supply is stopped.
-func (s *supply) sleep(d time.Duration) {
+// sleep returns true after d, or false when the supply is stopped.
+func (s *supply) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
+		return true
 	case <-s.stopped:
+		return false
 	}
 }
 
@@ -85,17 +89,22 @@ func (s *supply) awaitUnwritten() bool {
 			s.cond.Wait()
 		}
 		done := s.done
+		wipes := !done && s.hasExpired(s.ready.asSpare())
 		s.mu.Unlock()
-		if done || !s.busy() {
+		if done || !s.busy() || (wipes && s.overdue()) {
 			return !done
 		}
 		s.sleep(fillPause)
 	}
 }
 
-// fillable reports whether a file is prepared, has unwritten space, and is not being taken. The caller holds mu.
+// fillable reports whether a file is prepared, has unwritten space or expired frames, and is not being taken. The caller
+// holds mu.
 func (s *supply) fillable() bool {
-	return s.ready != nil && s.ready.written < s.ready.size && !s.awaited.Load()
+	if s.ready == nil || s.awaited.Load() {
+		return false
+	}
+	return s.ready.written < s.ready.size || s.hasExpired(s.ready.asSpare())
 }
 
 // pace waits until the pacer allows the next chunk. It returns false if the engine or the supply is stopped.
@@ -103,31 +112,44 @@ func (s *supply) pace() bool {
 	return s.o.Pacer == nil || s.o.Pacer.Wait(pace.ZeroFill, fillChunk, s.stopped)
 }
 
-// claimReady returns the prepared file for one chunk, or nil if it needs none. The committer cannot take it meanwhile.
-func (s *supply) claimReady() *file {
+// claimChunk returns the prepared file and the range of its next zeros, or nil if it needs none. The committer cannot take
+// the file meanwhile.
+func (s *supply) claimChunk() (f *file, from, to int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.done || !s.fillable() {
-		return nil
+		return nil, 0, 0
 	}
 	s.filling = true
-	return s.ready
+	f = s.ready
+
+	// The wipe goes backwards, so that the frames that are left stay contiguous.
+	if from, to = s.expiredRange(f.old); from < to {
+		return f, max(from, (to-1)/fillChunk*fillChunk), to
+	}
+	return f, f.written, min(f.written-f.written%fillChunk+fillChunk, f.size)
 }
 
-// writeChunk writes the next zeros, waits until the disk has them, and returns how much of the file is written then.
-func (f *file) writeChunk() (written int64, err error) {
-	end := min(f.written-f.written%fillChunk+fillChunk, f.size)
-	chunk := zeros[:end-f.written]
+// zeroed records that a range of the file holds zeros.
+func (f *file) zeroed(from, to int64) {
+	if to == f.old.end {
+		f.old.end = from
+	}
+	if from <= f.written {
+		f.written = max(f.written, to)
+	}
+}
+
+// writeZeros writes at most a chunk of zeros, and waits until the disk has them.
+func (f *file) writeZeros(from, to int64) (err error) {
+	chunk := zeros[:to-from]
 	if f.direct != nil {
-		err = f.direct.WriteVec([][]byte{chunk}, f.written)
+		err = f.direct.WriteVec([][]byte{chunk}, from)
 	}
 	if f.direct == nil || disk.DirectRefused(err) {
-		err = writeThrough(f.File, chunk, f.written)
+		err = writeThrough(f.File, chunk, from)
 	}
-	if err != nil {
-		return f.written, err
-	}
-	return end, nil
+	return err
 }
 
 // writeThrough writes b and waits for its write-back, because one sync of a whole file would delay a group by 50 ms.

@@ -353,7 +353,7 @@ func TestRestartFindsUnwrittenSpace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []spareFile{{name, o.FileBytes, fillChunk}}; !slices.Equal(s.spare, want) {
+	if want := []spareFile{{name, o.FileBytes, fillChunk, unknownFrames(o.FileBytes)}}; !slices.Equal(s.spare, want) {
 		t.Errorf("the spares are %v, want %v", s.spare, want)
 	}
 }

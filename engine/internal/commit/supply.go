@@ -53,6 +53,10 @@ type supply struct {
 	filling   bool
 	busyUntil time.Time
 
+	// The periods of the wipe count from started. It runs while wiping is set (wipe.go).
+	started time.Time
+	wiping  bool
+
 	// While bursting is set, the log may have more than Options.Files files, of up to limit bytes in total
 	// (space.go).
 	bursting bool
@@ -76,6 +80,7 @@ type spareFile struct {
 	name    string
 	size    int64
 	written int64 // the bytes after it may be only reserved (fill.go)
+	old     oldFrames
 }
 
 type usedFile struct {
@@ -86,7 +91,7 @@ type usedFile struct {
 
 // openSupply turns every file in the directory into a spare. A checkpoint must cover all of them.
 func openSupply(o Options, at LSN) (*supply, error) {
-	s := &supply{o: o, size: o.sizeFor(0), base: LSN(disk.PageUp(int64(at))), stopped: make(chan struct{})}
+	s := &supply{o: o, size: o.sizeFor(0), base: LSN(disk.PageUp(int64(at))), started: time.Now(), stopped: make(chan struct{})}
 	s.cond.L = &s.mu
 	l, err := list(o.FS, o.Dir)
 	if err != nil {
@@ -167,7 +172,7 @@ func (s *supply) adopt(name string) error {
 	if size != s.o.sizeFor(size) {
 		return s.o.FS.Remove(name)
 	}
-	s.spare = append(s.spare, spareFile{name, size, written})
+	s.spare = append(s.spare, spareFile{name, size, written, unknownFrames(size)})
 	s.size = max(s.size, size)
 	return nil
 }
@@ -182,6 +187,10 @@ func (s *supply) first() (*file, error) {
 		if s.reserved, err = beginSpare(s.o.FS, s.spareName(), s.size); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
+	}
+	// The file's frames must expire even if the committer never leaves it. Old ones have expired already.
+	if f.old.end == 0 {
+		f.old = f.old.overwritten(2 * disk.PageSize)
 	}
 	s.used = append(s.used, &usedFile{f.asSpare(), f.sequence, f.end()})
 	return f, nil
@@ -227,6 +236,7 @@ func (s *supply) prepare(background bool) (*file, error) {
 
 	// The first page counts as written, because it holds the header.
 	f.written = max(spare.written, disk.PageSize)
+	f.old = spare.old
 	s.seq = h.sequence + 1
 	s.base = h.end()
 	return f, nil
@@ -246,7 +256,8 @@ func (s *supply) asSpare(f spareFile, size int64, background bool) (spareFile, e
 	if err := s.o.FS.Rename(f.name, name); err != nil {
 		return f, err
 	}
-	return spareFile{name, f.size, f.written}, s.o.FS.SyncDir(s.o.Dir)
+	f.name = name
+	return f, s.o.FS.SyncDir(s.o.Dir)
 }
 
 // newSpare finishes the reserved file, or a new one of the given size if there is none.
@@ -329,8 +340,8 @@ func (s *supply) hasNext() bool {
 }
 
 // next takes the prepared file, waiting for one of at least minBytes. The committer has written its current file up to
-// position written.
-func (s *supply) next(minBytes, written int64) (*file, error) {
+// position written, and a torn frame up to reach.
+func (s *supply) next(minBytes, written, reach int64) (*file, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.awaited.Store(true)
@@ -359,6 +370,11 @@ func (s *supply) next(minBytes, written int64) (*file, error) {
 	current.written = max(current.written, written)
 	f := s.ready
 	s.used[len(s.used)-1].written = f.written
+
+	// All frames of a use count as written in the period in which it began. The next file gets its first frame now.
+	current.old = current.old.overwritten(written)
+	current.old.end = max(current.old.end, reach)
+	s.used[len(s.used)-1].old = f.old.in(s.period()).overwritten(2 * disk.PageSize)
 	s.ready = nil
 	s.cond.Broadcast()
 	return f, nil

@@ -74,6 +74,15 @@ const (
 	maxFillLoad = 16 << 20
 )
 
+// Wiping (wipe.go).
+const (
+	// A frame expires after one to two periods. After wipeGrace, that leaves three hours of a day for its wipe.
+	wipePeriod = 10 * time.Hour
+	wipeGrace  = time.Hour
+	// The wipe acts once per wipeStep, and rotates only if the log has stayed in one file for that long.
+	wipeStep = 10 * time.Second
+)
+
 // Bursts (burst.go).
 const (
 	// Commits count as queueing while a group and the entries behind it have at least burstQueue bytes. Background

@@ -68,10 +68,8 @@ func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp)
 		return err
 	case !done:
 		// Write through the page cache. After direct writes the cache may lack the last page, and a partial write
-		// would make the kernel read it, so the frame is padded.
-		if f.direct != nil {
-			frame = append(frame, zeros[:disk.PageUp(size)-size])
-		}
+		// would make the kernel read it, so the frame is padded. That also leaves no old bytes between frames (wipe.go).
+		frame = append(frame, zeros[:disk.PageUp(size)-size])
 		if err := f.WriteVec(frame, pos); err != nil {
 			return err
 		}
