@@ -65,7 +65,7 @@ func TestBuilderAgreesWithOracle(t *testing.T) {
 }
 
 func kmsgVarint(b []byte) (n, width int) {
-	v, rest, _ := varint(b)
+	v, rest, _ := varint(b, 10)
 	return int(v), len(b) - len(rest)
 }
 

@@ -38,7 +38,8 @@ func (b Batch) ControlType() (t ControlType, coordinatorEpoch int32, ok bool) {
 	if !b.Control() || b.Codec() != None || b.Count() < 1 {
 		return 0, 0, false
 	}
-	r, _, _, ok := parseRecord(b.Records())
+	var r Record
+	_, _, _, ok = r.parse(b.Records(), binary.MaxVarintLen64)
 	if !ok || len(r.Key) < controlKey || int16(binary.BigEndian.Uint16(r.Key)) < 0 {
 		return 0, 0, false
 	}
@@ -57,7 +58,8 @@ func MarkerNumber(b Batch) int64 {
 	if t, _, ok := b.ControlType(); !ok || t != Abort && t != Commit {
 		return 0
 	}
-	r, _, _, _ := parseRecord(b.Records())
+	var r Record
+	r.parse(b.Records(), binary.MaxVarintLen64)
 	if len(r.Value) != numberedValue || binary.BigEndian.Uint16(r.Value) != 0 { // later versions may append other fields
 		return 0
 	}

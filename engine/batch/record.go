@@ -31,10 +31,10 @@ func (r Record) Headers() []Header {
 	for range r.nHeaders {
 		var h Header
 		var ok bool
-		if h.Key, p, ok = lengthPrefixed(p); !ok {
-			break // cannot happen: parseRecord walked these bytes
+		if h.Key, p, ok = lengthPrefixed(p, binary.MaxVarintLen64); !ok {
+			break // cannot happen: parse walked these bytes
 		}
-		if h.Value, p, ok = lengthPrefixed(p); !ok {
+		if h.Value, p, ok = lengthPrefixed(p, binary.MaxVarintLen64); !ok {
 			break
 		}
 		out = append(out, h)
@@ -50,7 +50,8 @@ func (b Batch) Each(f func(Record) bool) error {
 	}
 	p := b.Records()
 	for i := range b.Count() {
-		r, delta, rest, ok := parseRecord(p)
+		var r Record
+		_, delta, rest, ok := r.parse(p, binary.MaxVarintLen64)
 		if !ok || delta > b.LastOffsetDelta() {
 			return fmt.Errorf("%w: record %d of %d does not parse", ErrCorrupt, i, b.Count())
 		}
@@ -75,50 +76,51 @@ func (b Batch) checkRecords() error {
 	return s.Err()
 }
 
-// parseRecord parses the first record of p. r.Timestamp is still the delta.
-func parseRecord(p []byte) (r Record, offsetDelta int32, rest []byte, ok bool) {
-	n, p, ok := varint(p)
+// parse sets r to the first record of p, whose 32-bit fields may take up to width bytes each. r.Timestamp is still the
+// delta. size excludes the record's length prefix.
+func (r *Record) parse(p []byte, width int) (size int64, offsetDelta int32, rest []byte, ok bool) {
+	n, p, ok := varint(p, width)
 	if !ok || n < 1 || n > int64(len(p)) {
-		return r, 0, nil, false
+		return 0, 0, nil, false
 	}
 
 	body, rest := p[:n], p[n:]
 	body = body[1:] // attributes: unused by the format
-	if r.Timestamp, body, ok = varint(body); !ok {
-		return r, 0, nil, false
+	if r.Timestamp, body, ok = varint(body, binary.MaxVarintLen64); !ok {
+		return 0, 0, nil, false
 	}
-	d, body, ok := varint(body)
+	d, body, ok := varint(body, width)
 	if !ok || d < 0 || d > 1<<31-1 {
-		return r, 0, nil, false
+		return 0, 0, nil, false
 	}
 
-	if r.Key, body, ok = lengthPrefixed(body); !ok {
-		return r, 0, nil, false
+	if r.Key, body, ok = lengthPrefixed(body, width); !ok {
+		return 0, 0, nil, false
 	}
-	if r.Value, body, ok = lengthPrefixed(body); !ok {
-		return r, 0, nil, false
+	if r.Value, body, ok = lengthPrefixed(body, width); !ok {
+		return 0, 0, nil, false
 	}
 
-	h, body, ok := varint(body)
+	h, body, ok := varint(body, width)
 	if !ok || h < 0 || h > int64(len(body)) {
-		return r, 0, nil, false
+		return 0, 0, nil, false
 	}
 	r.headers, r.nHeaders = body, int(h)
 	for range h {
 		var key []byte
-		if key, body, ok = lengthPrefixed(body); !ok || key == nil {
-			return r, 0, nil, false
+		if key, body, ok = lengthPrefixed(body, width); !ok || key == nil {
+			return 0, 0, nil, false
 		}
-		if _, body, ok = lengthPrefixed(body); !ok {
-			return r, 0, nil, false
+		if _, body, ok = lengthPrefixed(body, width); !ok {
+			return 0, 0, nil, false
 		}
 	}
-	return r, int32(d), rest, len(body) == 0
+	return n, int32(d), rest, len(body) == 0
 }
 
 // lengthPrefixed parses a varint length and that many bytes. A length of -1 gives nil, and 0 an empty slice.
-func lengthPrefixed(p []byte) (v, rest []byte, ok bool) {
-	n, p, ok := varint(p)
+func lengthPrefixed(p []byte, width int) (v, rest []byte, ok bool) {
+	n, p, ok := varint(p, width)
 	if !ok || n < -1 || n > int64(len(p)) {
 		return nil, nil, false
 	}
@@ -128,7 +130,8 @@ func lengthPrefixed(p []byte) (v, rest []byte, ok bool) {
 	return p[:n:n], p[n:], true
 }
 
-func varint(p []byte) (int64, []byte, bool) {
+// varint parses a varint of at most width bytes, which is at least 2.
+func varint(p []byte, width int) (int64, []byte, bool) {
 	if len(p) > 0 && p[0] < 0x80 { // one byte: the common case
 		u := uint64(p[0])
 		return int64(u>>1) ^ -int64(u&1), p[1:], true
@@ -138,7 +141,7 @@ func varint(p []byte) (int64, []byte, bool) {
 		return int64(u>>1) ^ -int64(u&1), p[2:], true
 	}
 	v, n := binary.Varint(p)
-	if n <= 0 {
+	if n <= 0 || n > width {
 		return 0, nil, false
 	}
 	return v, p[n:], true

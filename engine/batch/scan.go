@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -31,6 +32,9 @@ type Scanner struct {
 	Delta     int32 // offset relative to the batch's
 	// Content, if set, receives each record's key, value and headers. It requires a Scanner without Pieces.
 	Content *Record
+	// Strict refuses what Kafka's parser cannot read, although stored batches may have it: a varint of more than five bytes
+	// in a 32-bit field.
+	Strict bool
 
 	pieces    Pieces // nil if all records are in p
 	p         []byte // the buffered part of the record or, between records, of the piece
@@ -112,11 +116,20 @@ func (s *Scanner) end() {
 	}
 }
 
+// width returns how many bytes the varint of a 32-bit field may have.
+func (s *Scanner) width() int {
+	if s.Strict {
+		return binary.MaxVarintLen32
+	}
+	return binary.MaxVarintLen64
+}
+
 // wholeRecord is the fast path for a record that lies entirely in p.
 func (s *Scanner) wholeRecord() bool {
-	r, delta, rest, ok := parseRecord(s.p)
+	var r Record
+	size, delta, rest, ok := r.parse(s.p, s.width())
 	if ok {
-		s.size, _, _ = varint(s.p)
+		s.size = size
 		s.Timestamp, s.Delta, s.HasKey, s.p = s.base+r.Timestamp, delta, r.Key != nil, rest
 		if s.Content != nil {
 			*s.Content = r
@@ -132,7 +145,10 @@ func (s *Scanner) record() bool {
 		return false
 	}
 
-	ms, ok := s.skipThenVarint(1) // attributes: unused by the format
+	if !s.skip(1) { // attributes: unused by the format
+		return false
+	}
+	ms, ok := s.longVarint(binary.MaxVarintLen64)
 	if !ok {
 		return false
 	}
@@ -235,26 +251,20 @@ func (s *Scanner) skip(n int64) bool {
 	return true
 }
 
-func (s *Scanner) skipThenVarint(n int64) (int64, bool) {
-	if !s.skip(n) {
-		return 0, false
-	}
-	return s.varint()
-}
-
+// varint reads a 32-bit field.
 func (s *Scanner) varint() (int64, bool) {
 	if len(s.p) > 0 && s.p[0] < 0x80 { // one byte: the common case
 		u := uint64(s.p[0])
 		s.p = s.p[1:]
 		return int64(u>>1) ^ -int64(u&1), true
 	}
-	return s.longVarint()
+	return s.longVarint(s.width())
 }
 
-// longVarint reads a varint that may span pieces.
-func (s *Scanner) longVarint() (int64, bool) {
+// longVarint reads a varint of at most width bytes, which may span pieces.
+func (s *Scanner) longVarint(width int) (int64, bool) {
 	var u uint64
-	for shift := 0; shift < 70; shift += 7 {
+	for shift := 0; shift < 7*width; shift += 7 {
 		for len(s.p) == 0 {
 			if !s.refill() {
 				return 0, false

@@ -112,10 +112,33 @@ func TestScanAllocatesNothing(t *testing.T) {
 }
 
 // FuzzScan checks that the result does not depend on the piece size, and agrees with Each.
+// paddedLength returns an empty record whose length takes width bytes.
+func paddedLength(width int) []byte {
+	record := []byte{0x80 | 12}
+	for range width - 2 {
+		record = append(record, 0x80)
+	}
+	return append(record, 0, 0, 0, 0, 1, 1, 0)
+}
+
+// Earlier releases have stored varints of up to ten bytes in 32-bit fields.
+func TestOnlyAStrictScanRefusesLongVarints(t *testing.T) {
+	for width := 2; width <= 10; width++ {
+		for _, strict := range []bool{false, true} {
+			s := build(1).Plain(nil, paddedLength(width)).Scan(nil)
+			s.Strict = strict
+			if got, want := s.Next(), !strict || width <= 5; got != want {
+				t.Errorf("a length of %d bytes, strict: %t: parsed: %t", width, strict, got)
+			}
+		}
+	}
+}
+
 func FuzzScan(f *testing.F) {
 	f.Add([]byte(mixed().Records()), int32(6), 50)
 	f.Add([]byte(build(3).Records()), int32(3), 1)
 	f.Add(binary.AppendVarint(nil, 1<<40), int32(1), 1)
+	f.Add(paddedLength(6), int32(1), 2)
 	f.Fuzz(func(t *testing.T, records []byte, count int32, size int) {
 		if count < 0 {
 			return
@@ -131,6 +154,18 @@ func FuzzScan(f *testing.F) {
 		if err != nil {
 			return
 		}
+
+		// A strict scan may refuse the records, but not depending on where the pieces end.
+		strict := func(s Scanner) bool {
+			s.Strict = true
+			for s.Next() {
+			}
+			return s.Err() == nil
+		}
+		if whole, pieces := strict(b.Scan(nil)), strict(b.Scan(&chunker{rest: records, size: max(1, size%1000)})); whole != pieces {
+			t.Fatalf("a strict scan accepts the whole: %t, and the pieces: %t", whole, pieces)
+		}
+
 		var each []byte
 		i := 0
 		if err := b.Each(func(r Record) bool { each = fmt.Appendln(each, i, r.Timestamp, r.Key != nil); i++; return true }); err != nil ||

@@ -33,6 +33,10 @@ const minBuffer = 4 << 10
 // capacity. If dst has enough capacity (for zstd, 128 KiB extra), Decode allocates only gzip's Huffman tables. Errors:
 // ErrCorrupt (also for an unknown codec), ErrTooLarge.
 func Decode(dst []byte, c batch.Codec, src []byte, limit int) ([]byte, error) {
+	return decode(dst, c, src, limit, &mode{})
+}
+
+func decode(dst []byte, c batch.Codec, src []byte, limit int, m *mode) ([]byte, error) {
 	if limit < 0 || limit > MaxLimit {
 		panic(fmt.Sprintf("codec: limit %d is not in [0, %d]", limit, MaxLimit))
 	}
@@ -45,13 +49,13 @@ func Decode(dst []byte, c batch.Codec, src []byte, limit int) ([]byte, error) {
 		}
 		return append(dst, src...), nil
 	case batch.Gzip:
-		out, err = decodeGzip(dst, src, limit)
+		out, err = decodeGzip(dst, src, limit, m)
 	case batch.Snappy:
-		out, err = decodeSnappy(dst, src, limit)
+		out, err = decodeSnappy(dst, src, limit, m)
 	case batch.LZ4:
-		out, err = decodeLZ4(dst, src, limit)
+		out, err = decodeLZ4(dst, src, limit, m)
 	case batch.Zstd:
-		out, err = decodeZstd(dst, src, limit)
+		out, err = decodeZstd(dst, trimZstd(src, m), limit)
 	default:
 		return dst, corrupt("codec %d is unknown", c)
 	}

@@ -19,6 +19,19 @@
 //	        Rejects the wrong header checksum of clients before 0.10 (KIP-57), which no v2 batch has.
 //	zstd    Reads RFC 8878 with a window of up to 128 MiB, zstd's own default. Writes with a window of 1 MiB.
 //
+// # Strict decoding
+//
+// Decode reads everything that any release has stored. DecodeStrict and Reader.ResetStrict are for new batches, and
+// follow Kafka's broker where it differs:
+//
+//	        refuses                                  ignores, and reports as irregular
+//	gzip                                             bytes after the last member; reserved flags; a long name
+//	snappy  S2's repeat codes; a later header of     a later header; a partial length after the last block
+//	        a version below 1
+//	lz4     a match too close to a block's end       whatever follows the first frame or an empty block; a wrong content
+//	                                                 size or checksum; a match length in the last token
+//	zstd                                             a last frame that is cut off before its content
+//
 // # Invariants
 //
 //	C1  Decode appends at most limit bytes and uses at most MemoryFactor times limit plus Overhead bytes of memory,

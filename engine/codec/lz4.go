@@ -58,7 +58,7 @@ type lz4Blocks struct {
 
 // next returns the next block. Errors: io.EOF after the last frame; ErrCorrupt; ErrTooLarge for a frame that declares
 // more than limit bytes.
-func (s *lz4Blocks) next(limit int) (block []byte, stored bool, err error) {
+func (s *lz4Blocks) next(limit int, m *mode) (block []byte, stored bool, err error) {
 	for {
 		if !s.inside {
 			if len(s.src) == 0 {
@@ -67,7 +67,8 @@ func (s *lz4Blocks) next(limit int) (block []byte, stored bool, err error) {
 			if s.frame, s.src, err = cutLZ4Header(s.src); err != nil {
 				return nil, false, err
 			}
-			if s.frame.flg&lz4ContentSize != 0 && s.frame.content > uint64(limit) {
+			// Kafka ignores the content size, so only the blocks count in strict decoding.
+			if !m.strict && s.frame.flg&lz4ContentSize != 0 && s.frame.content > uint64(limit) {
 				return nil, false, tooLarge(limit)
 			}
 			s.inside, s.held, s.sum = true, 0, xxhash{}
@@ -77,11 +78,13 @@ func (s *lz4Blocks) next(limit int) (block []byte, stored bool, err error) {
 		}
 		word := binary.LittleEndian.Uint32(s.src)
 		s.src = s.src[4:]
-		if word != 0 {
+		// Kafka takes an empty stored block for the end mark.
+		ends := word == 0 || (word == lz4Stored && m.tolerate())
+		if !ends {
 			block, err = s.cut(int(word &^ lz4Stored))
 			return block, word&lz4Stored != 0, err
 		}
-		if err = s.end(); err != nil {
+		if err = s.end(m); err != nil {
 			return nil, false, err
 		}
 	}
@@ -104,7 +107,11 @@ func (s *lz4Blocks) cut(n int) ([]byte, error) {
 }
 
 // decoded must be called with each block's decompressed content.
-func (s *lz4Blocks) decoded(plain []byte) {
+func (s *lz4Blocks) decoded(plain []byte, m *mode) {
+	// Kafka takes a block without content for the end of the input.
+	if len(plain) == 0 && m.tolerate() {
+		s.src, s.inside = nil, false
+	}
 	s.held += uint64(len(plain))
 	if s.frame.flg&lz4ContentSum != 0 {
 		s.sum.write(plain)
@@ -112,28 +119,33 @@ func (s *lz4Blocks) decoded(plain []byte) {
 }
 
 // end checks the content size and checksum after a frame's end mark.
-func (s *lz4Blocks) end() error {
+func (s *lz4Blocks) end(m *mode) error {
 	s.inside = false
-	if s.frame.flg&lz4ContentSize != 0 && s.held != s.frame.content {
+	if s.frame.flg&lz4ContentSize != 0 && s.held != s.frame.content && !m.tolerate() {
 		return corrupt("lz4: frame holds %d bytes, it says %d", s.held, s.frame.content)
 	}
 	if s.frame.flg&lz4ContentSum != 0 {
-		if len(s.src) < 4 || s.sum.sum() != binary.LittleEndian.Uint32(s.src) {
+		if len(s.src) < 4 || (s.sum.sum() != binary.LittleEndian.Uint32(s.src) && !m.tolerate()) {
 			return corrupt("lz4: content checksum is wrong")
 		}
 		s.src = s.src[4:]
 	}
+
+	// Kafka reads only the first frame.
+	if len(s.src) > 0 && m.tolerate() {
+		s.src = nil
+	}
 	return nil
 }
 
-func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
+func decodeLZ4(dst, src []byte, limit int, m *mode) ([]byte, error) {
 	if len(src) == 0 {
 		return nil, errNoLZ4
 	}
 	s := lz4Blocks{src: src}
 	for begin := len(dst); ; {
 		left := limit - (len(dst) - begin)
-		block, stored, err := s.next(left)
+		block, stored, err := s.next(left, m)
 		if errors.Is(err, io.EOF) {
 			return dst, nil
 		}
@@ -141,10 +153,10 @@ func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
 			return nil, err
 		}
 		before := len(dst)
-		if dst, err = s.frame.appendBlock(dst, begin, block, stored, left); err != nil {
+		if dst, err = s.frame.appendBlock(dst, begin, block, stored, left, m); err != nil {
 			return nil, err
 		}
-		s.decoded(dst[before:])
+		s.decoded(dst[before:], m)
 	}
 }
 
@@ -189,7 +201,7 @@ func cutLZ4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 
 // appendBlock decompresses into at most limit+1 bytes. A block that needs more is reported as too large, although it
 // may be corrupt.
-func (f lz4Frame) appendBlock(dst []byte, begin int, block []byte, stored bool, limit int) ([]byte, error) {
+func (f lz4Frame) appendBlock(dst []byte, begin int, block []byte, stored bool, limit int, m *mode) ([]byte, error) {
 	if stored {
 		if len(block) > limit {
 			return nil, tooLarge(limit)
@@ -198,7 +210,7 @@ func (f lz4Frame) appendBlock(dst []byte, begin int, block []byte, stored bool, 
 	}
 	bound := min(f.block, lz4MaxRatio*len(block))
 	dst = ensure(dst, len(dst)-begin, min(bound, limit+1), limit)
-	n, err := lz4.UncompressBlock(block, dst[len(dst):len(dst)+min(bound, limit+1)])
+	n, err := f.uncompress(block, dst[len(dst):len(dst)+min(bound, limit+1)], m)
 	switch {
 	case n > limit || err != nil && limit < bound:
 		return nil, tooLarge(limit)

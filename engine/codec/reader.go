@@ -23,6 +23,7 @@ const gzipWindow = 32 << 10
 // Huffman tables.
 type Reader struct {
 	codec   batch.Codec
+	mode    mode
 	src     []byte // the remaining input
 	limit   int
 	left    int // the part of limit that is not used yet
@@ -37,7 +38,12 @@ type Reader struct {
 // Reset starts reading src, which may decompress to at most limit bytes and must not change until Free. Errors:
 // ErrCorrupt (also for an unknown codec), and ErrTooLarge if the declared sizes exceed the limit.
 func (r *Reader) Reset(c batch.Codec, src []byte, limit int) error {
+	return r.reset(c, src, limit, mode{})
+}
+
+func (r *Reader) reset(c batch.Codec, src []byte, limit int, m mode) error {
 	r.Free(cap(r.buf))
+	r.mode = m
 	r.codec, r.src, r.limit, r.left, r.done = c, src, limit, limit, false
 	var err error
 	switch c {
@@ -50,12 +56,18 @@ func (r *Reader) Reset(c batch.Codec, src []byte, limit int) error {
 		r.bufSize = gzipWindow
 	case batch.Snappy:
 		r.stream = bytes.HasPrefix(src, xerialMagic)
-		r.bufSize, err = snappyBufferSize(src, limit)
+		if r.stream {
+			r.src, err = trimSnappyStream(src, &r.mode)
+		}
+		if err == nil {
+			r.bufSize, err = snappyBufferSize(r.src, limit)
+		}
 	case batch.LZ4:
 		r.lz4.src = src
 		r.bufSize, err = lz4BufferSize(src, limit)
 	case batch.Zstd:
-		if r.bufSize, err = zstdBufferSize(src, limit); err == nil {
+		r.src = trimZstd(src, &r.mode)
+		if r.bufSize, err = zstdBufferSize(r.src, limit); err == nil {
 			r.bufSize += zstdSlack
 		}
 	default:
@@ -122,11 +134,11 @@ func (r *Reader) next() ([]byte, error) {
 func (r *Reader) nextGzip() ([]byte, error) {
 	if r.gzip == nil {
 		r.gzip = gunzippers.Get().(*gunzipper)
-		if err := r.gzip.start(r.src); err != nil {
+		if err := r.gzip.start(r.src, &r.mode); err != nil {
 			return nil, err
 		}
 	}
-	n, err := r.gzip.read(r.buf[:gzipWindow])
+	n, err := r.gzip.read(r.buf[:gzipWindow], &r.mode)
 	return r.buf[:n], err
 }
 
@@ -140,23 +152,23 @@ func (r *Reader) nextSnappy() ([]byte, error) {
 	} else {
 		r.done = true
 	}
-	return decodeSnappyBlock(r.buf[:0], 0, block, r.left)
+	return decodeSnappyBlock(r.buf[:0], 0, block, r.left, &r.mode)
 }
 
 func (r *Reader) nextLZ4() ([]byte, error) {
-	block, stored, err := r.lz4.next(r.left)
+	block, stored, err := r.lz4.next(r.left, &r.mode)
 	if err != nil {
 		return nil, err
 	}
 	if stored { // uncompressed
-		r.lz4.decoded(block)
+		r.lz4.decoded(block, &r.mode)
 		return block, nil
 	}
-	out, err := r.lz4.frame.appendBlock(r.buf[:0], 0, block, false, r.left)
+	out, err := r.lz4.frame.appendBlock(r.buf[:0], 0, block, false, r.left, &r.mode)
 	if err != nil {
 		return nil, err
 	}
 	r.buf = out[:0]
-	r.lz4.decoded(out)
+	r.lz4.decoded(out, &r.mode)
 	return out, nil
 }

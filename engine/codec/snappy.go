@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
 )
 
@@ -33,9 +34,13 @@ const maxSnappyRatio = 22
 
 // decodeSnappy makes two passes over a stream. The first sums the declared block sizes, so that oversized input is
 // rejected before decompression and the output is allocated once.
-func decodeSnappy(dst, src []byte, limit int) ([]byte, error) {
+func decodeSnappy(dst, src []byte, limit int, m *mode) ([]byte, error) {
 	if !bytes.HasPrefix(src, xerialMagic) {
-		return decodeSnappyBlock(dst, len(dst), src, limit)
+		return decodeSnappyBlock(dst, len(dst), src, limit, m)
+	}
+	src, err := trimSnappyStream(src, m)
+	if err != nil {
+		return nil, err
 	}
 	begin := len(dst)
 	claimed, _, err := claimedSnappy(src, limit)
@@ -44,7 +49,7 @@ func decodeSnappy(dst, src []byte, limit int) ([]byte, error) {
 	}
 	dst = ensure(dst, 0, claimed, limit)
 	err = eachSnappyBlock(src, func(block []byte) error {
-		dst, err = decodeSnappyBlock(dst, begin, block, limit-(len(dst)-begin))
+		dst, err = decodeSnappyBlock(dst, begin, block, limit-(len(dst)-begin), m)
 		return err
 	})
 	if err != nil {
@@ -52,6 +57,37 @@ func decodeSnappy(dst, src []byte, limit int) ([]byte, error) {
 	}
 	return dst, nil
 }
+
+// trimSnappyStream returns the part of a stream that is decoded. Like snappy-java, strict decoding ignores a partial block
+// length at the end, and checks the version of every header but the first.
+func trimSnappyStream(src []byte, m *mode) ([]byte, error) {
+	if !m.strict || len(src) < xerialHeaderSize {
+		return src, nil
+	}
+	for rest := src[xerialHeaderSize:]; len(rest) > 0; {
+		switch {
+		case len(rest) < 4:
+			m.tolerate()
+			return src[:len(src)-len(rest)], nil
+		case len(rest) >= xerialHeaderSize && startsXerialHeader(rest):
+			version := int32(binary.BigEndian.Uint32(rest[len(xerialMagic):]))
+			if version < 1 && bytes.HasPrefix(rest, xerialMagic) {
+				return nil, corrupt("snappy stream has version %d", version)
+			}
+			m.tolerate() // franz-go reads only one header
+			rest = rest[xerialHeaderSize:]
+		default:
+			var err error
+			if _, rest, err = cutSnappyBlock(rest); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return src, nil
+}
+
+// startsXerialHeader reports whether a header stands in place of a block length, which these four bytes cannot be.
+func startsXerialHeader(src []byte) bool { return bytes.HasPrefix(src, xerialMagic[:4]) }
 
 // claimedSnappy returns the total and the largest declared size of a stream's blocks. The total must not exceed limit.
 func claimedSnappy(src []byte, limit int) (all, largest int, err error) {
@@ -91,7 +127,7 @@ func eachSnappyBlock(src []byte, f func(block []byte) error) error {
 
 // cutSnappyBlock returns the next block of a stream, skipping headers, or io.EOF.
 func cutSnappyBlock(src []byte) (block, rest []byte, err error) {
-	for bytes.HasPrefix(src, xerialMagic) {
+	for startsXerialHeader(src) {
 		if len(src) < xerialHeaderSize {
 			return nil, nil, corrupt("snappy stream header of %d bytes, want %d", len(src), xerialHeaderSize)
 		}
@@ -125,13 +161,21 @@ func snappyLen(block []byte, limit int) (int, error) {
 }
 
 // decodeSnappyBlock appends a block to an output that begins at begin and may have limit more bytes.
-func decodeSnappyBlock(dst []byte, begin int, block []byte, limit int) ([]byte, error) {
+func decodeSnappyBlock(dst []byte, begin int, block []byte, limit int, m *mode) ([]byte, error) {
 	n, err := snappyLen(block, limit)
 	if err != nil {
 		return nil, err
 	}
 	dst = ensure(dst, len(dst)-begin, n, limit)
-	if _, err := s2.Decode(dst[len(dst):len(dst)+n], block); err != nil {
+
+	// S2's decoder also reads its repeat codes, which are not snappy but which stored batches may have. Its module's
+	// strict decoder has no assembly, so strict decoding uses the original.
+	if m.strict {
+		_, err = snappy.Decode(dst[len(dst):len(dst)+n], block)
+	} else {
+		_, err = s2.Decode(dst[len(dst):len(dst)+n], block)
+	}
+	if err != nil {
 		return nil, corrupt("snappy block: %v", err)
 	}
 	return dst[:len(dst)+n], nil

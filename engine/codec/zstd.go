@@ -2,6 +2,7 @@ package codec
 
 import (
 	"errors"
+	"io"
 	"slices"
 	"sync"
 
@@ -16,6 +17,10 @@ const (
 	zstdWriteWindow = 1 << 20
 	zstdBlock       = 128 << 10      // maximum decompressed block size
 	zstdSlack       = zstdBlock + 64 // one block, plus what the library's copies may write past it
+
+	// The first bytes of the magic numbers.
+	zstdMagicStart     = 0x28
+	zstdSkippableStart = 0x50
 )
 
 var zstdDecoders = sync.Pool{New: func() any {
@@ -80,6 +85,30 @@ func zstdBufferSize(src []byte, limit int) (int, error) {
 		bound = min(bound+held, limit)
 	}
 	return bound, nil
+}
+
+// trimZstd returns the part of src that is decoded. Kafka ignores a last frame that is cut off before it has any content,
+// if a whole frame precedes it.
+func trimZstd(src []byte, m *mode) []byte {
+	for at := 0; m.strict && at < len(src); {
+		var h zstd.Header
+		err := h.Decode(src[at:])
+		if err == nil {
+			if size, _, whole := zstdFrame(src[at:], &h); whole {
+				at += size
+				continue
+			}
+		}
+
+		// The library reports fewer than four bytes as a short header, even if they begin no magic number.
+		inHeader := errors.Is(err, io.ErrUnexpectedEOF) && (src[at] == zstdMagicStart || src[at]&0xf0 == zstdSkippableStart)
+		empty := inHeader || (err == nil && (h.Skippable || !h.FirstBlock.OK))
+		if at > 0 && empty && m.tolerate() {
+			return src[:at]
+		}
+		break
+	}
+	return src
 }
 
 // zstdFrame returns a frame's length and maximum decompressed size, from its block headers (RFC 8878, 3.1.1.2). ok is

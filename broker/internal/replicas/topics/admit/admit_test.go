@@ -372,6 +372,8 @@ func FuzzAdmit(f *testing.F) {
 		packed, _ := codec.Encode(nil, c, good.Records())
 		f.Add(packed, uint8(c), uint8(batch.None))
 		f.Add(packed, uint8(c), uint8(255))
+		// Kafka ignores a trailing byte in most codecs, but Decode does not (A4).
+		f.Add(append(packed, 1), uint8(c), uint8(255))
 	}
 	f.Fuzz(func(t *testing.T, records []byte, from, to uint8) {
 		in := good.Recoded(append(make([]byte, batch.HeaderSize), records...), batch.Codec(from%5))

@@ -32,8 +32,16 @@ func FuzzCheck(f *testing.F) {
 				return true
 			})
 		}
-		if err == nil && !slices.Equal(got, want) || (err == nil) != (b.CheckRecords() == nil) {
+		if err == nil && !slices.Equal(got, want) || (err == nil) != scansStrictly(b) {
 			t.Errorf("saw %q, want %q; %v", got, want, err)
 		}
 	})
+}
+
+func scansStrictly(b batch.Batch) bool {
+	s := b.Scan(nil)
+	s.Strict = true
+	for s.Next() {
+	}
+	return s.Err() == nil
 }

@@ -19,7 +19,9 @@
 // # Invariants
 //
 //	A1  Records are decompressed in chunks (codec.Reader) into reused memory. Nothing is copied or allocated, unless
-//	    the topic recompresses or has a Check.
+//	    the topic recompresses or has a Check, or A4 applies.
 //	A2  Concurrent decompressions use at most SetMemory's bytes together, except for a single larger one. Others wait.
 //	A3  An error leaves the batch unchanged.
+//	A4  Records are decompressed and parsed as by Kafka's broker, so that Java consumers can read what is admitted. A
+//	    batch whose compression has a defect that Kafka ignores is compressed anew, so that every other reader can too.
 package admit

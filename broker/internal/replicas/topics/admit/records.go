@@ -64,7 +64,8 @@ func (o *decompressor) free() {
 	decompressors.Put(o)
 }
 
-// process validates each record, and recompresses the batch if the rules require it. newest is the max timestamp.
+// process validates each record, and recompresses the batch if the rules require it or its compression is
+// irregular (A4). newest is the max timestamp.
 func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch, newest int64, err error) {
 	recode := r.Recode && b.Codec() != r.Codec
 	if b.Codec() == batch.None && !recode {
@@ -83,13 +84,11 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 
 	// Validation alone decompresses in chunks, so it needs memory only for the reader's buffer (A1).
 	if !recode && check == nil {
-		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
-			return nil, 0, classify(err)
+		newest, err = r.validateInChunks(b, &o.reader, limit, now)
+		if err != nil || !o.reader.Irregular() {
+			return b, newest, err
 		}
-		size := o.reader.BufferSize()
-		defer reserve(size).Release(int64(size) + decoderOverhead)
-		newest, err = r.validate(b.Scan(&o.reader), maxRecord, now, nil)
-		return b, newest, err
+		o.reader.Free(0)
 	}
 
 	// Recompression and a Check need the whole batch in memory.
@@ -97,7 +96,8 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 	if len(b) > largeCompressed && cap(o.plain) < keepBytes {
 		o.plain = make([]byte, 0, keepBytes)
 	}
-	o.plain, err = codec.Decode(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit)
+	var irregular bool
+	o.plain, irregular, err = codec.DecodeStrict(b.Plain(o.plain[:0], nil), b.Codec(), b.Records(), limit)
 	if err != nil {
 		return nil, 0, classify(err)
 	}
@@ -105,20 +105,35 @@ func (r *Rules) process(b batch.Batch, now int64, check Check) (out batch.Batch,
 	// The length field of this batch is wrong, but nothing reads it.
 	plain := batch.Batch(o.plain)
 	newest, err = r.validate(plain.Scan(nil), maxRecord, now, check)
-	if err != nil || !recode {
+	if err != nil || (!recode && !irregular) {
 		return b, newest, err
 	}
 
-	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(plain)/2), r.Codec, plain.Records())
+	to := b.Codec()
+	if recode {
+		to = r.Codec
+	}
+	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(plain)/2), to, plain.Records())
 	if err != nil || len(packed) > math.MaxInt32 {
 		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(o.plain))
 	}
-	return b.Recoded(packed, r.Codec), newest, nil
+	return b.Recoded(packed, to), newest, nil
+}
+
+// validateInChunks validates a compressed batch whose records may have limit bytes.
+func (r *Rules) validateInChunks(b batch.Batch, reader *codec.Reader, limit int, now int64) (newest int64, err error) {
+	if err := reader.ResetStrict(b.Codec(), b.Records(), limit); err != nil {
+		return 0, classify(err)
+	}
+	size := reader.BufferSize()
+	defer reserve(size).Release(int64(size) + decoderOverhead)
+	return r.validate(b.Scan(reader), r.MaxRecordBytes, now, nil)
 }
 
 // validate checks each record against the rules, against maxRecord bytes unless that is 0, and with any check.
 // Errors: *Rejection, ErrRecord for malformed records, ErrDecompressedSize.
 func (r *Rules) validate(s batch.Scanner, maxRecord, now int64, check Check) (newest int64, err error) {
+	s.Strict = true
 	if check != nil {
 		s.Content = new(batch.Record)
 	}
