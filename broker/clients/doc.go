@@ -43,6 +43,9 @@
 //
 // TestDeliveryReports compares the delivery reports of new producers with the logs, under faults; -faults.for makes it longer.
 //
+// TestIrregularBatches compares the responses to oddly encoded batches of each codec with Kafka's, which
+// TestIrregularBatchesOfKafka records.
+//
 // TestSwitches moves running producers between two clusters that mirror each other.
 //
 // TestIntegrations runs OpenTofu, topicctl and Burrow with the files in integrations (`make test-integrations`).
