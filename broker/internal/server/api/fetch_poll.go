@@ -18,7 +18,7 @@ import (
 //	pollRead               an error may be due to this broker's stale metadata           pollAwaitLeadership
 //	                       a new leader's high watermark may be stale                    pollAwaitHighWatermark
 //	                       a fetch offset is out of range                                pollConfirmLeadership
-//	                       no records were read, and remote ones lack memory             pollAwaitMemory
+//	                       no records were read, and some lack memory                    pollAwaitMemory
 //	                       the response is complete, or the time is up                   pollDone
 //	                       otherwise                                                     pollAwaitRecords
 //	pollAwaitLeadership    always                                                        pollRead
@@ -98,7 +98,7 @@ func (f *pendingFetch) poll(ctx context.Context) (err error) {
 			state = f.startOver()
 
 		case pollAwaitMemory:
-			err = f.awaitRemoteMemory(ctx)
+			err = f.awaitHeap(ctx)
 			state = pollRead
 
 		case pollAwaitRecords:
@@ -122,12 +122,12 @@ func (f *pendingFetch) stateAfterRead(left time.Duration) pollState {
 		return pollAwaitHighWatermark
 	case len(f.outOfRange) > 0:
 		return pollConfirmLeadership
-	case f.remote.lacking > 0 && f.spans.bytes == 0:
+	case f.heap.lacking > 0 && f.spans.bytes == 0:
 		return pollAwaitMemory
 	case f.noWait || left <= 0 || f.spans.bytes+f.unread >= f.minBytes():
 		return pollDone
-	case f.remote.held > 0 && !f.remote.pending:
-		// The response has remote records, and no download is under way that would add to them.
+	case f.heap.held > 0 && !f.downloading:
+		// The response holds memory for its records, and no download is under way that would add to them.
 		return pollDone
 	}
 	return pollAwaitRecords
@@ -142,7 +142,7 @@ func (f *pendingFetch) startOver() pollState {
 
 // awaitRecords is the long poll. It waits for at most left, and returns the next state.
 func (f *pendingFetch) awaitRecords(ctx context.Context, left time.Duration) (pollState, error) {
-	retryRemote := f.remote.pending && left > tier.RetryInterval
+	retryRemote := f.downloading && left > tier.RetryInterval
 	if retryRemote {
 		left = tier.RetryInterval
 	}

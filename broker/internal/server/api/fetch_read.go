@@ -33,7 +33,8 @@ func (f *pendingFetch) read() (repeat bool) {
 	f.full = false
 	f.listed = 0
 	f.unread = 0
-	f.remote = remoteReads{reserved: f.remote.reserved}
+	f.downloading = false
+	f.heap = heapRecords{reserved: f.heap.reserved}
 
 	prefetched := false
 	for i := range f.set.topics {
@@ -149,7 +150,7 @@ func (f *pendingFetch) readPartition(t *wire.FetchRequestTopic, in *wire.FetchRe
 	}
 
 	// Read the local log. If that lacks the offset, tiered storage may have it, but only the leader reads the bucket.
-	span, err := f.readLocal(p, from, upper, fits, out)
+	span, err := f.readLocal(topic, p, from, upper, fits, out)
 	switch {
 	case tiered && errors.Is(err, engine.ErrOffsetOutOfRange) && !p.Role().Leads():
 		f.noWait = true
@@ -188,7 +189,7 @@ func (f *pendingFetch) partition(t *wire.FetchRequestTopic,
 }
 
 // readLocal reads from the local log. The span is empty if its first batch does not fit the response.
-func (f *pendingFetch) readLocal(p *partition.Partition, from, upper batch.Offset, fits int,
+func (f *pendingFetch) readLocal(t *topics.Topic, p *partition.Partition, from, upper batch.Offset, fits int,
 	out *wire.FetchResponsePartition) (engine.Span, error) {
 	// Avoid reading a batch that is known not to fit.
 	if f.spans.bytes > 0 {
@@ -198,7 +199,16 @@ func (f *pendingFetch) readLocal(p *partition.Partition, from, upper batch.Offse
 		}
 	}
 
-	span, err := p.Read(from, upper, fits)
+	got := visibleBatches{from: from}
+	var err error
+	if mayHaveEmptied(t, p) {
+		got, err = readVisible(func(from batch.Offset, maxBytes int) (engine.Span, error) {
+			return p.Read(from, upper, maxBytes)
+		}, from, upper, fits)
+	} else {
+		got.Span, err = p.Read(from, upper, fits)
+	}
+	span := got.Span
 
 	// A read also stops at the end of a segment or of what a cache holds, and waiting would not extend it. So a partition
 	// with further records counts with its whole limit.
@@ -214,8 +224,11 @@ func (f *pendingFetch) readLocal(p *partition.Partition, from, upper batch.Offse
 		f.leaveOut(span.Size(), fits)
 		span.Release()
 		return engine.Span{}, nil
+	case got.copied > 0 && (f.heap.held >= maxHeapBytes || !f.reserveHeap(got.copied)):
+		span.Release()
+		return engine.Span{}, nil
 	case f.req.IsolationLevel == readCommitted:
-		return f.aborted(p, span, from, upper, out)
+		return f.aborted(p, span, got.from, upper, out)
 	}
 	return span, nil
 }
