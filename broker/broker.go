@@ -134,6 +134,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	if err := b.listeners.check(o.Config, o.Insecure, time.Now); err != nil {
 		return nil, err
 	}
+	b.listeners.buffers.report(o.Logger)
 	warnOfCappedBuffers(o.Config, o.Logger)
 	b.closeOnce = sync.OnceValue(b.close)
 	if err := b.start(ctx); err != nil {

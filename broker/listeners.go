@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/base/sockets"
+	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
@@ -24,7 +25,7 @@ import (
 type listeners struct {
 	configured   []config.Listener
 	certificates []*listenertls.Certificate // of the TLS listeners, including HTTPS
-	buffers      sockets.Buffers
+	buffers      socketBuffers
 	bound        []net.Listener
 	socket       *socket // in the data directory; may be nil
 }
@@ -33,7 +34,7 @@ type listeners struct {
 // possibly long recovery.
 func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time) error {
 	d.configured = c.Listeners()
-	d.buffers = sockets.Buffers{Send: c.Int("socket.send.buffer.bytes"), Receive: c.Int("socket.receive.buffer.bytes")}
+	d.buffers = socketBuffersOf(c, memory.Limit(os.DirFS("/")))
 	for _, l := range d.configured {
 		if missing := c.MissingProtection(l); missing != "" && !insecure {
 			return fmt.Errorf("%w on %q, which other machines can reach: listener %s has %s; "+
@@ -71,19 +72,6 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 	return errors.Join(d.bind(slog.New(slog.DiscardHandler)), d.close())
 }
 
-// warnOfCappedBuffers logs each setting that asks for a larger socket buffer than the kernel allows.
-func warnOfCappedBuffers(c *config.Config, log *slog.Logger) {
-	const warning = "the kernel caps a socket buffer; raise the sysctl, or change the setting to -1"
-	if name := "socket.send.buffer.bytes"; (sockets.Buffers{Send: c.Int(name)}).Capped() {
-		log.Warn(warning, "setting", name, "sysctl", "net.core.wmem_max")
-	}
-	for _, name := range []string{"socket.receive.buffer.bytes", "replica.socket.receive.buffer.bytes"} {
-		if (sockets.Buffers{Receive: c.Int(name)}).Capped() {
-			log.Warn(warning, "setting", name, "sysctl", "net.core.rmem_max")
-		}
-	}
-}
-
 // certificate returns a listener's certificate, or nil.
 func (d *listeners) certificate(listener string) *listenertls.Certificate {
 	for _, c := range d.certificates {
@@ -106,7 +94,7 @@ func (d *listeners) bind(log *slog.Logger) error {
 	// This comes last, because another listener may be configured for the same port of ::1.
 	for i, l := range d.configured {
 		if !l.InterBroker {
-			d.bound[i] = d.buffers.WithIPv6Loopback(d.bound[i], log)
+			d.bound[i] = d.buffers.of(l).WithIPv6Loopback(d.bound[i], log)
 		}
 	}
 	return nil
@@ -128,7 +116,7 @@ func (d *listeners) close() (err error) {
 
 func (d *listeners) listen(l config.Listener) (net.Listener, error) {
 	addr := l.Bind
-	ln, err := d.buffers.Listen(addr.Addr())
+	ln, err := d.buffers.of(l).Listen(addr.Addr())
 	switch {
 	case err == nil:
 		return ln, nil

@@ -358,6 +358,13 @@ groups:
           summary: "connections to {{ $labels.instance }} are waiting for request memory"
           do: "Producers send faster than the disk can write, or queued.max.request.bytes is too small for their number."
 
+      - alert: StreamBusSocketMemory
+        expr: streambus_socket_memory_bytes > 2 * streambus_socket_memory_limit_bytes
+        labels: {severity: ticket}
+        annotations:
+          summary: "socket buffers of {{ $labels.instance }} hold {{ $value | humanize1024 }}B, over a quarter of its memory limit"
+          do: "Many producers wait for the disk or a quota. Raise the memory limit, or lower socket.receive.buffer.bytes. See docs/reference/limits.md."
+
       - alert: StreamBusPanic
         expr: increase(streambus_connection_panics_total[10m]) > 0
         labels: {severity: ticket}

@@ -71,3 +71,15 @@ tests:
       - expr: count by (pod) (ALERTS{alertname="StreamBusClockJump",alertstate="firing"})
         eval_time: 6m
         exp_samples: [{labels: '{pod="streambus-1"}', value: 1}]
+
+  - name: socket memory alerts above twice its budget
+    interval: 1m
+    input_series:
+      - {series: 'streambus_socket_memory_bytes{namespace="shop",pod="streambus-0"}', values: "200"}
+      - {series: 'streambus_socket_memory_limit_bytes{namespace="shop",pod="streambus-0"}', values: "100"}
+      - {series: 'streambus_socket_memory_bytes{namespace="shop",pod="streambus-1"}', values: "201"}
+      - {series: 'streambus_socket_memory_limit_bytes{namespace="shop",pod="streambus-1"}', values: "100"}
+    promql_expr_test:
+      - expr: count by (pod) (ALERTS{alertname="StreamBusSocketMemory",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{pod="streambus-1"}', value: 1}]

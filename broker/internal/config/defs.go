@@ -173,7 +173,7 @@ var brokerDefs = []Def{
 		Doc:           "The send buffer (SO_SNDBUF) of accepted connections, up to net.core.wmem_max. With -1, the kernel sizes it.",
 		DefaultReason: "Kafka's fixed buffer limits a connection with a round-trip time of 100 ms to 1 or 2 MB/s."},
 	{Name: "socket.receive.buffer.bytes", Kind: Int, Default: "-1", Importance: High, Lo: -1, Hi: maxInt32,
-		Doc:           "The receive buffer (SO_RCVBUF) of accepted connections, up to net.core.rmem_max. With -1, the kernel sizes it. A fixed size bounds the memory that unread requests take while the disk stalls, to about twice that size for each connection.",
+		Doc:           "The receive buffer (SO_RCVBUF) of accepted connections, up to net.core.rmem_max. With -1, the kernel sizes it. If it is not set and a cgroup limits the broker's memory, client connections get 204800. A fixed size bounds the memory that unread requests take while the disk stalls, to about twice that size for each connection.",
 		DefaultReason: "Kafka's fixed buffer limits a connection with a round-trip time of 100 ms to 1 or 2 MB/s."},
 	{Name: "socket.request.max.bytes", Kind: Int, Default: "104857600", Importance: High, Lo: 4 * kib, Hi: maxInt32,
 		Doc: "The maximum size of a request. The broker closes a connection that announces a larger one, whose request has more than 1,000,000 elements (topics, partitions and so on), or whose response would need more than an eighth of the memory limit. In a cluster, requests that change topics, settings, users or ACLs are forwarded to the controller and limited to 16 MiB, or to a 32nd of queued.max.request.bytes if that is set."},

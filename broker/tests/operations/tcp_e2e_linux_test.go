@@ -47,16 +47,21 @@ func produceUntilWindow(t *testing.T, c *harness.RawConn, bytes uint32) (records
 // Idle connections hold no bytes, so they must not cost a new producer its window, however large their buffers have grown.
 // If the broker sets SO_RCVBUF after the handshake, Linux 6.1 keeps the window at 64 KiB.
 func TestProducerWindowGrows(t *testing.T) {
-	// The default of net.core.rmem_max allows little more than 200000.
-	for size, window := range map[string]uint32{"-1": 1_000_000, "200000": 100_000} {
-		t.Run(size, func(t *testing.T) {
-			p := newCgroup(t).spawn(t, t.TempDir(), "socket.receive.buffer.bytes="+size)
+	for name, c := range map[string]struct {
+		set    []string
+		window uint32
+	}{
+		"autotuned": {[]string{"socket.receive.buffer.bytes=-1"}, 1_000_000},
+		"default":   {nil, 102_400}, // the size of Kafka's buffer
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newCgroup(t).spawn(t, t.TempDir(), c.set...)
 			harness.Dial(t, p.Endpoint).CreateTopic("t", 1)
 			for range 500 {
 				harness.Must(t, harness.SendAPIVersions(harness.Dial(t, p.Endpoint)))
 			}
 			for range 20 {
-				produceUntilWindow(t, harness.Dial(t, p.Endpoint), window)
+				produceUntilWindow(t, harness.Dial(t, p.Endpoint), c.window)
 			}
 		})
 	}
@@ -64,6 +69,9 @@ func TestProducerWindowGrows(t *testing.T) {
 
 // stallMemory is the broker's memory limit in the tests of a disk stall. Only the full size brings it near its cgroup's limit.
 func stallMemory() int { return testenv.Size(cgroupLimit/4, cgroupLimit) }
+
+// producersPerGiB is how many stalled producers docs/reference/limits.md promises for each GiB of the memory limit.
+const producersPerGiB = 1000
 
 // Producers fill the socket buffers while the disk stalls. Each must keep its connection, and the log must get each record once.
 func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
@@ -83,7 +91,7 @@ func TestDiskStallLosesAndDuplicatesNothing(t *testing.T) {
 	}
 	t.Run("many producers", func(t *testing.T) {
 		request := harness.ProduceRequest("t", 0, harness.Batch(batch.NoProducerID, 0, 0, strings.Repeat("v", 60_000)))
-		s := newStalledBroker(t, 0, stallMemory()/(384<<10), request)
+		s := newStalledBroker(t, 0, stallMemory()*producersPerGiB>>30, request)
 		for _, p := range s.producers {
 			harness.Must(t, p.conn.Conn.(*net.TCPConn).SetWriteBuffer(200_000))
 		}
@@ -106,11 +114,11 @@ type stalledBroker struct {
 	peak      socketPeak
 }
 
-// newStalledBroker sizes the receive buffers as docs/reference/limits.md advises, and connects the producers.
+// newStalledBroker starts a broker with the default receive buffers, and connects the producers.
 func newStalledBroker(t *testing.T, acks int16, producers int, request *wire.ProduceRequest) *stalledBroker {
 	g, metrics := newCgroup(t), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: freeport.Find(t, 1)[0]}
 	s := &stalledBroker{acks: acks, cgroup: g, metrics: metrics}
-	set := []string{"http.listeners=http://" + metrics.String(), fmt.Sprint("socket.receive.buffer.bytes=", stallMemory()/16/producers)}
+	set := []string{"http.listeners=http://" + metrics.String()}
 	if acks == 0 { // More of the requests then stay in the sockets.
 		set = append(set, "queued.max.request.bytes=4194304")
 	}
@@ -138,7 +146,7 @@ func (s *stalledBroker) flood(t *testing.T) {
 		s.peak.measure(t, s.cgroup, s.metrics)
 		return s.peak.counted > 0
 	})
-	s.peak.check(t, float64(stallMemory()/8*3))
+	s.peak.check(t, float64(stallMemory()/2))
 }
 
 func (s *stalledBroker) offer(t *testing.T) {

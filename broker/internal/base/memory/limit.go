@@ -13,18 +13,22 @@ import (
 type Bound struct {
 	Bytes  int64 // math.MaxInt64: unlimited
 	Source string
+	Cgroup bool // the source is a cgroup, so the process does not have the machine's memory
 }
 
 // Limit returns the smallest of the machine's memory and the limits of the process's cgroups (v1 or v2) and their
 // ancestors. root is the root file system. Unreadable files set no limit.
 func Limit(root fs.FS) Bound {
-	least := Bound{math.MaxInt64, "nothing"}
+	least := Bound{Bytes: math.MaxInt64, Source: "nothing"}
+	if bytes := machineMemory(root); bytes > 0 {
+		least = Bound{Bytes: bytes, Source: "the machine's memory"}
+	}
+
 	take := func(bytes int64, by string) {
 		if bytes > 0 && bytes < least.Bytes {
-			least = Bound{bytes, by}
+			least = Bound{Bytes: bytes, Source: by, Cgroup: true}
 		}
 	}
-	take(machineMemory(root), "the machine's memory")
 	for _, g := range cgroups(root) {
 		for dir := g.dir; ; dir = path.Dir(dir) {
 			for _, name := range g.files {

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -60,7 +61,7 @@ func TestLimit(t *testing.T) {
 		for path, text := range c.files {
 			root[path] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := Limit(root); got.Bytes != c.want || got.Source != c.by {
+		if got := Limit(root); got != (Bound{c.want, c.by, strings.Contains(c.by, "cgroup")}) {
 			t.Errorf("%s: %+v, want %d by %s", name, got, c.want, c.by)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 // each connection, which leaves its windows alone. It samples what the buffers hold, and resets consumers that do not read
 // when that exceeds the budget of Options.SocketBytes.
 //
-// The server leaves receive buffers to the kernel and the operator, although a disk stall can fill them all. Three ways to
-// bound them were rejected. Rationing their capacity lets idle connections keep a distant producer's buffer small.
+// A disk stall can fill all receive buffers, so in a container the listening socket fixes their size. Three ways to bound
+// them here were rejected. Rationing their capacity lets idle connections keep a distant producer's buffer small.
 // Discarding unread requests loses those with acks=0. Reducing a buffer makes the kernel drop packets for which it has
 // advertised a window, and the client's retransmission timeout then doubles throughout the stall.
 
@@ -129,7 +129,7 @@ func (s *Server) sampleSockets(now time.Time) []*conn {
 	s.socketBytes.Store(used)
 	if received > urgentAbove*s.o.SocketBytes {
 		s.warnings.warn("receive buffers", "unread requests in socket buffers exceed a quarter of the memory limit; "+
-			"set socket.receive.buffer.bytes to bound them, or raise the limit", "bytes", received)
+			"set a smaller socket.receive.buffer.bytes, or raise the limit", "bytes", received)
 	}
 	return conns
 }
