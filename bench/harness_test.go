@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -111,7 +110,7 @@ func (c setup) withTopic(s *benchrun.Scope, partitions int) *server {
 	}
 	t := harness.Topic{Name: topic, Partitions: partitions, ReplicationFactor: int16(c.replicas)}
 	if c.durability == "page-cache" {
-		t.Settings = []string{fmt.Sprint("flush.messages=", math.MaxInt64)}
+		t.Settings = []string{"flush.messages=" + harness.NeverFlush}
 	}
 	server := running[shared]
 	check(s, harness.CreateTopic(server.Addr, t))

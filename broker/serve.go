@@ -65,7 +65,7 @@ func (b *Broker) newHandlers(logins map[string]*api.SASLConfig) *api.Server {
 			ForwardBytes:   forwardBytes(b.memory),
 		},
 		Store: b.topics.Store(), Topics: b.topics, Groups: b.coordinators.Groups, Shares: b.coordinators.Shares, Schemas: b.schemas,
-		Tier: b.tiering.reader(), Bucket: b.bucketAPI(), Problems: b.health.Problems, Autopilot: b.autopilot,
+		Tier: b.tiering.reader(), Bucket: b.bucketAPI(), Problems: b.adminProblems, Autopilot: b.autopilot,
 		Verifier: b.verifierAPI(),
 		Txns: api.Txns{Local: b.coordinators.Txns, Any: b.coordinators.AnyTxnCoordinator(),
 			Markers: b.coordinators.Markers, OffsetsOf: b.coordinators.OffsetsOf},

@@ -305,17 +305,6 @@ func (b *Broker) logReady() {
 		recovery = fmt.Sprintf("after a crash: %d group commits replayed", s.Frames)
 	}
 	b.o.Logger.Info("broker is ready", "listen", bound, "advertised", advertised, "data_dir", c.DataDir(),
-		"durability", durability(c), "io", b.engine.IO(), "recovery", recovery, "logs", s.Logs, "opened_in",
+		"durability", b.durability(), "io", b.engine.IO(), "recovery", recovery, "logs", s.Logs, "opened_in",
 		s.Duration.Round(time.Millisecond))
-}
-
-// durability describes what an acknowledgement guarantees under the default topic settings.
-func durability(c *config.Config) string {
-	if disk.InMemory(c.DataDir()) {
-		return "the data directory is in memory (tmpfs or ramfs), so a reboot loses all records"
-	}
-	if c.Long("log.flush.interval.messages") > 1 {
-		return "acknowledged records are in the page cache and may be lost on power failure (log.flush.interval.messages is not 1)"
-	}
-	return "every record is flushed to disk before it is acknowledged"
 }

@@ -215,7 +215,7 @@ func (t *publisher) appends() pace.Appends {
 		switch s := &t.portions[i]; {
 		case s.placed:
 			a.Placed += s.bytes
-		case t.unlogged && s.log.opts().Durability == PageCache && s.log.opts().FlushRecords == 0:
+		case t.unlogged && s.log.opts().Durability == PageCache && !s.log.nearsSyncByCount():
 			a.Unsynced += s.bytes
 		}
 	}
@@ -332,6 +332,16 @@ func (t *publisher) Failed(err error, entries []commit.Entry) {
 			entries[i].Owner.Release()
 		}
 	}
+}
+
+// nearSyncRecords is about a minute of the highest record rates.
+const nearSyncRecords = 1 << 26
+
+// nearsSyncByCount reports whether LogOptions.FlushRecords may soon sync the log. Write-back must then keep up with the
+// log, or that sync would take long.
+func (l *Log) nearsSyncByCount() bool {
+	limit := l.opts().FlushRecords
+	return limit > 0 && limit-l.unsynced < nearSyncRecords
 }
 
 // syncByCount syncs each log of the written group that has reached LogOptions.FlushRecords unsynced records. It runs

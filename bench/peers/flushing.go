@@ -1,12 +1,16 @@
 package main
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/streambus/streambus/bench/internal/harness"
+)
 
 // Each broker is also measured with the other's durability. That side is the same warm process, with a topic setting.
 const (
 	kafkaFlush     = "kafka-flush"
 	flushSetting   = "flush.messages=1"
-	noFlushSetting = "flush.messages=9223372036854775807"
+	noFlushSetting = "flush.messages=" + harness.NeverFlush
 
 	// flushingRounds ends a bulk load of kafkaFlush early, in units of -round. With a flush for each small batch it would
 	// take minutes on a network volume. That side has no dirty pages that could flatter a shorter run.

@@ -25,7 +25,7 @@ func TestOnlyTheAddedSidesChangeTheDurability(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"a=b", "a=b", "flush.messages=1 a=b", "flush.messages=9223372036854775807 a=b"}; !slices.Equal(c.settings, want) {
+	if want := []string{"a=b", "a=b", "flush.messages=1 a=b", "flush.messages=1000000000000 a=b"}; !slices.Equal(c.settings, want) {
 		t.Errorf("got %q, want %q", c.settings, want)
 	}
 }

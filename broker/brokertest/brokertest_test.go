@@ -86,8 +86,12 @@ func TestKillAndPowerOff(t *testing.T) {
 	}{
 		"power off":            {[]brokertest.Option{brokertest.Topic("orders", 1)}, (*brokertest.Broker).PowerOff, []string{"a", "b"}},
 		"power off, unflushed": {[]brokertest.Option{brokertest.Topic("orders", 1, "flush.messages=1000")}, (*brokertest.Broker).PowerOff, []string{"b"}},
-		"kill, unflushed":      {[]brokertest.Option{brokertest.Topic("orders", 1, "flush.messages=1000")}, (*brokertest.Broker).Kill, []string{"a", "b"}},
-		"kill, on disk":        {[]brokertest.Option{brokertest.Topic("orders", 1), brokertest.OnDisk()}, (*brokertest.Broker).Kill, []string{"a", "b"}},
+		"power off, Kafka's default": {[]brokertest.Option{brokertest.Topic("orders", 1, "flush.messages=9223372036854775807")},
+			(*brokertest.Broker).PowerOff, []string{"a", "b"}},
+		"power off, Kafka's default for the broker": {[]brokertest.Option{brokertest.Topic("orders", 1),
+			brokertest.Set("log.flush.interval.messages=9223372036854775807")}, (*brokertest.Broker).PowerOff, []string{"a", "b"}},
+		"kill, unflushed": {[]brokertest.Option{brokertest.Topic("orders", 1, "flush.messages=1000")}, (*brokertest.Broker).Kill, []string{"a", "b"}},
+		"kill, on disk":   {[]brokertest.Option{brokertest.Topic("orders", 1), brokertest.OnDisk()}, (*brokertest.Broker).Kill, []string{"a", "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

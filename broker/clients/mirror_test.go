@@ -35,7 +35,7 @@ var mirroredTopics = map[string]map[string]string{
 var unmirroredSettings = []string{
 	"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
 	"min.insync.replicas", "unclean.leader.election.enable",
-	"flush.messages", "flush.ms", "remote.storage.enable",
+	"remote.storage.enable",
 }
 
 // TestMirrorMaker migrates from Apache Kafka as the guide describes. MirrorMaker 2 must sync the topic settings,

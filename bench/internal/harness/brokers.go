@@ -13,8 +13,12 @@ import (
 // Command returns the command of a server that keeps its files in dir, which exists, and listens at addr.
 type Command func(dir, addr string) (*exec.Cmd, error)
 
-// PageCache is the setting with which StreamBus acknowledges without flushing. It is Kafka's default.
-const PageCache = "log.flush.interval.messages=9223372036854775807"
+// NeverFlush is a value of flush.messages that no run reaches. StreamBus then acknowledges without flushing, as Kafka does
+// by default.
+const NeverFlush = "1000000000000"
+
+// PageCache is the broker setting that applies NeverFlush to all topics.
+const PageCache = "log.flush.interval.messages=" + NeverFlush
 
 // StreamBus returns the command of a broker with a plaintext listener and no HTTP listener, unless settings say
 // otherwise.

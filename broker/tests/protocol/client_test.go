@@ -189,7 +189,7 @@ func TestRetentionDeletes(t *testing.T) {
 	b := harness.Start(t, dir, "log.retention.check.interval.ms=10")
 	ctx := harness.Context(t)
 	adm := b.Admin()
-	for _, flush := range []string{"1", "9223372036854775807"} {
+	for _, flush := range []string{"1", "1000000000000"} {
 		topic := "t-" + flush
 		configs := map[string]*string{"segment.bytes": new("65536"), "retention.bytes": new("150000"), "flush.messages": &flush}
 		if _, err := adm.CreateTopic(ctx, 1, 1, configs, topic); err != nil {

@@ -241,12 +241,22 @@ func weakens(key, from, to string) bool {
 	switch key {
 	case "min.insync.replicas":
 		return b < a
-	case "flush.messages", "flush.ms":
+	case "flush.messages":
+		return flushCount(b) > flushCount(a)
+	case "flush.ms":
 		return b > a
 	case "unclean.leader.election.enable":
 		return to == "true" && from != "true"
 	}
 	return false
+}
+
+// flushCount returns the effect of a value of flush.messages on StreamBus, which flushes under Kafka's default.
+func flushCount(n int64) int64 {
+	if n == math.MaxInt64 {
+		return 1
+	}
+	return n
 }
 
 // settingDifference is a setting whose effective values differ.

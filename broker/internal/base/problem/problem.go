@@ -11,12 +11,15 @@ const Key = "streambus.problems"
 // no setting, so a request for this key alone needs only DESCRIBE on the cluster.
 const AffectsStopKey = "streambus.problems.affect.stop"
 
+// RelaxedDurability is the code of a notice that only the admin client gets.
+const RelaxedDurability = "relaxed_durability"
+
 // AffectsStop reports whether the check before a broker is stopped must know of the problem.
 func (p Problem) AffectsStop() bool { return p.Rejects != "" || p.WorseAfterRestart || p.CaughtUp }
 
 // Problem is a condition of one broker that needs an operator, or a service that the broker depends on.
 type Problem struct {
-	Code     string `json:"code"`    // one of Codes
+	Code     string `json:"code"`    // one of Codes, or RelaxedDurability
 	Message  string `json:"message"` // with advice; lower case, without a final period
 	Listener string `json:"listener,omitempty"`
 	Rejects  Peers  `json:"rejects,omitempty"` // whom the listener cannot authenticate; empty if nobody

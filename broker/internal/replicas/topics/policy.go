@@ -4,7 +4,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/engine"
 )
 
 // ElectionPolicy returns the controller's rules under some broker settings.
@@ -12,7 +11,7 @@ func ElectionPolicy(live *config.Live) decisions.Policy {
 	return decisions.Policy{
 		MinISR:  func(t *meta.Topic) int { return MinISR(live.View(), t) },
 		Unclean: func(t *meta.Topic) bool { return AllowsUncleanElection(live.View(), t) },
-		Relaxed: func(t *meta.Topic) bool { return relaxed(live.View(), t) },
+		Relaxed: func(t *meta.Topic) bool { return IsRelaxed(live.View(), t.Settings) },
 		Autopilot: func() decisions.AutopilotSettings {
 			v := live.View()
 			return decisions.AutopilotSettings{
@@ -21,12 +20,6 @@ func ElectionPolicy(live *config.Live) decisions.Policy {
 			}
 		},
 	}
-}
-
-// relaxed reports whether consumers can read a topic's records before they are flushed.
-func relaxed(v *config.View, t *meta.Topic) bool {
-	d, _ := durability(v.Topic(t.Settings, "flush.messages").Num, v.Topic(t.Settings, "flush.ms").Num)
-	return d != engine.Fsync
 }
 
 // Redundancy examines the partitions under the broker's current settings.

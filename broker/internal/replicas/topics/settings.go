@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -52,8 +51,8 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	if v.Topic(set, DeadLetterEnable).On {
 		o.MaxBatchBytes += DeadLetterHeadroom
 	}
-	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
-	if n := num("flush.messages"); o.Durability != engine.Fsync && n < math.MaxInt64 {
+	o.Durability, o.FlushInterval = durability(v, set)
+	if n := num("flush.messages"); o.Durability != engine.Fsync && n != unsetInKafka {
 		o.FlushRecords = n
 	}
 
@@ -128,18 +127,6 @@ func rulesOf(v *config.View, set map[string]string) admit.Rules {
 // codecs are the values of compression.type other than "producer", which keeps the batch's codec.
 var codecs = map[string]batch.Codec{"uncompressed": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy,
 	"lz4": batch.LZ4, "zstd": batch.Zstd}
-
-// durability maps flush.messages and flush.ms. A flush for every record happens before the acknowledgement. Otherwise
-// flush.ms sets the interval, if there is one.
-func durability(messages, ms int64) (engine.Durability, time.Duration) {
-	switch {
-	case messages <= 1 || ms == 0:
-		return engine.Fsync, 0
-	case limit(ms) > 0:
-		return engine.Interval, limit(ms)
-	}
-	return engine.PageCache, 0
-}
 
 // limit converts an upper bound in milliseconds for the engine, which reads 0 as unlimited.
 func limit(ms int64) time.Duration {
