@@ -32,7 +32,7 @@ func differentialSection() string {
 	var b strings.Builder
 	b.WriteString("\n<!-- make docs generates this section from broker/clients/differential_*_test.go. -->\n\n" +
 		"`make test-differential` checks that clients behave on StreamBus as they do on Apache Kafka " + kafkaVersion + ". " +
-		"It runs the [tested libraries](clients.md), aiokafka and @platformatic/kafka through each situation below, on three brokers. " +
+		"It runs the [tested libraries](clients.md), kafka-go, aiokafka and @platformatic/kafka through each situation below, on three brokers. " +
 		"It compares which records are acknowledged, stored and consumed, and their order. " +
 		"It also compares the errors that applications see, and the Produce, Fetch and ListOffsets errors that clients retry.\n\n" +
 		"| Situation | What happens |\n|---|---|\n")

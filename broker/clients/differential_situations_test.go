@@ -60,6 +60,11 @@ var situations = []situation{
 		run:  compactShortSegments,
 	},
 	{
+		name: "compacted-epochs", roles: "consumer",
+		what: "A compacted topic gets updates under four leaders, and the cleaner removes all that the first three wrote.",
+		run:  compactSeveralEpochs,
+	},
+	{
 		name: "expired-producer", roles: "idempotent txn", exclusive: true,
 		what: "Producers stay idle until their IDs expire (`producer.id.expiration.ms`), and then send again. " +
 			"The test repeats this after deleting their records.",
@@ -180,17 +185,39 @@ func compactShortSegments(r *trial) {
 	harness.Must(r.t, r.cl.ProduceSync(r.ctx, records[:5]...).FirstErr())
 	time.Sleep(300 * time.Millisecond)
 	harness.Must(r.t, r.cl.ProduceSync(r.ctx, records[5]).FirstErr())
-	// If the cleaner never runs, the consumers report the records that it should have removed.
+	consumeCompacted(r, 3, 5)
+}
+
+// compactSeveralEpochs leaves no record of three leader epochs. StreamBus keeps the header of each epoch's first batch.
+func compactSeveralEpochs(r *trial) {
+	r.createTopic(r.input, allOn(1, 2, 3), "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
+	write := func(key string, n int) {
+		record := &kgo.Record{Topic: r.input, Key: []byte(key), Value: fmt.Append(nil, n)}
+		harness.Must(r.t, r.client(kgo.DisableIdempotentWrite()).ProduceSync(r.ctx, record).FirstErr())
+	}
+	for n, replicas := range []assignment{allOn(2, 3, 1), allOn(3, 1, 2), allOn(1, 2, 3)} {
+		write("updated", n)
+		r.moveLeaders(r.input, replicas)
+	}
+	write("updated", 3)
+	time.Sleep(300 * time.Millisecond)
+	write("last", 4)
+	consumeCompacted(r, 3, 4)
+}
+
+// consumeCompacted waits until the cleaner has removed the records before first, and has the consumers read up to last.
+// If the cleaner never runs, they report the records that it should have removed.
+func consumeCompacted(r *trial, first int64, last int) {
 	for deadline := time.Now().Add(stuckAfter); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
 		reader := r.client(kgo.ConsumeTopics(r.input))
 		left := reader.PollFetches(r.ctx).Records()
 		reader.Close()
-		if len(left) > 0 && left[0].Offset >= 3 {
+		if len(left) > 0 && left[0].Offset >= first {
 			break
 		}
 	}
 	r.subscribe(r.input)
-	r.await(r.consumers, func(name string) bool { return r.reporters.hasConsumed(name, 5) })
+	r.await(r.consumers, func(name string) bool { return r.reporters.hasConsumed(name, last) })
 }
 
 // overtakeFirstBatch sends what a new leader gets from a Java producer whose first batch was in flight to the old leader.

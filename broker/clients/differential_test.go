@@ -97,6 +97,9 @@ func (d *differential) try(t *testing.T, s situation, bed testbed) {
 	keys := map[string]string{} // by the client's name
 	for library := range bed.reporters.drivers {
 		for role := range strings.FieldsSeq(s.roles) {
+			if !hasRole(library, role) {
+				continue
+			}
 			name, key := library+"-"+s.name+"-"+role, s.name+" "+library+" "+role
 			keys[name] = key
 			if role == "consumer" {

@@ -54,6 +54,7 @@ var libraries = map[string]func(*reporters) driver{
 	"franz":        startFranzDriver,
 	"java":         javaDriver("kafka-4"),
 	"java3":        javaDriver("kafka-3"),
+	"kafkago":      func(r *reporters) driver { return r.startProgram(buildSarama(r.t, "kafkago")) },
 	"kafkajs":      nodeDriver("kafkajs"),
 	"kafkapython":  pythonDriver("kafka-python"),
 	"kcat":         func(r *reporters) driver { return &kcatDriver{r: r} },
@@ -61,6 +62,11 @@ var libraries = map[string]func(*reporters) driver{
 	"platformatic": nodeDriver("platformatic"),
 	"sarama":       saramaDriver("default"),
 	"saramamax":    saramaDriver("max"),
+}
+
+// hasRole reports whether a library has a kind of client. kafka-go's producer is never idempotent.
+func hasRole(library, role string) bool {
+	return library != "kafkago" || role == "consumer" || role == "plain"
 }
 
 func libraryOf(client string) string {

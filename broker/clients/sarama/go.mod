@@ -2,7 +2,10 @@ module github.com/streambus/streambus/broker/clients/sarama
 
 go 1.26.0
 
-require github.com/IBM/sarama v1.61.1
+require (
+	github.com/IBM/sarama v1.61.1
+	github.com/segmentio/kafka-go v0.4.50
+)
 
 require (
 	github.com/davecgh/go-spew v1.1.1 // indirect
