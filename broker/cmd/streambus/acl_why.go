@@ -19,8 +19,8 @@ import (
 type decision struct {
 	Principal string `json:"principal"`
 	Allowed   bool   `json:"allowed"`
-	Why       string `json:"why"`
 	Host      string `json:"host"` // * for all that no other row of the principal names
+	Why       string `json:"why"`
 }
 
 func aclWhy(r *remote) *cobra.Command {
@@ -105,7 +105,7 @@ func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user string, gro
 	}
 	for _, p := range known {
 		for _, v := range set.Check(p, host, op, on[0], name, groups...) {
-			all = append(all, decision{p, v.Allowed, v.String(), v.Host})
+			all = append(all, decision{p, v.Allowed, v.Host, v.String()})
 			if !v.Allowed && v.Rule == nil {
 				remedy = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v.Decision)
 			}
