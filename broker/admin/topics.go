@@ -265,9 +265,6 @@ func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, 
 	case AtTime: // negative timestamps have other meanings in ListOffsets
 		listed, err = c.kadm.ListOffsetsAfterMilli(ctx, max(to.Time.UnixMilli(), 0), topic)
 	}
-	if err != nil {
-		return nil, c.explain("list offsets of "+topic, err)
-	}
 	out := make(map[int32]int64, len(partitions))
 	for _, p := range partitions {
 		out[p] = to.Offset
@@ -275,8 +272,8 @@ func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, 
 			continue
 		}
 		o, ok := listed.Lookup(topic, p)
-		if !ok || o.Err != nil {
-			return nil, c.explain(fmt.Sprintf("list offsets of %s-%d", topic, p), cmp.Or[error](o.Err, kerr.UnknownTopicOrPartition))
+		if !ok || o.Err != nil { // a failure in a partition that is not selected does not matter
+			return nil, c.explain(fmt.Sprintf("list offsets of %s-%d", topic, p), cmp.Or[error](o.Err, err, kerr.UnknownTopicOrPartition))
 		}
 		out[p] = o.Offset
 	}

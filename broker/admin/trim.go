@@ -102,7 +102,7 @@ func (c *Client) ApplyTrim(ctx context.Context, topic string, before map[int32]i
 		switch what := fmt.Sprintf("trim %s-%d", r.Topic, r.Partition); {
 		case errors.Is(r.Err, kerr.PolicyViolation): // the response has no message
 			errs = append(errs, fmt.Errorf("%s: %w", what, advised{r.Err, kerr.PolicyViolation.Message +
-				": the topic is compacted, mirrored or reserved; `streambus config get --topic " + topic + "` shows its settings"}))
+				": the topic is compacted, or belongs to the schema registry"}))
 		case r.Err != nil:
 			errs = append(errs, c.explain(what, r.Err))
 		default:

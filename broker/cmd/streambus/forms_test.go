@@ -37,14 +37,14 @@ var formCases = []formCase{
 		command: "topic|alter|latest|--set|cleanup.policy=compact ", want: "cleanup.policy set"},
 
 	{form: "reset-offsets", subjects: "group|billing", fields: "to| end |topics|orders-1, orders-2\norders: 3 4",
-		command: "group|reset-offsets|billing|--to| end |--topic|orders-1, orders-2|--topic|orders: 3 4|--execute", want: "Reset 4 offsets|billing orders 1 - 1 0"},
+		command: "group|reset-offsets|billing |--to| end |--topic|orders-1, orders-2|--topic|orders: 3 4|--execute", want: "Reset 4 offsets|billing orders 1 - 1 0"},
 	{form: "delete-offsets", subjects: "group|billing", fields: "topics|jobs |confirm|billing",
 		command: "group|delete-offsets|billing|--topic|jobs |-y", want: "Nothing was deleted"},
 	{form: "delete-offsets", subjects: "group|billing", fields: "topics|orders:1 9|confirm|billing ",
-		command: "group|delete-offsets|billing|--topic|orders:1 9|-y", want: "Deleted 1 committed offset"},
+		command: "group|delete-offsets| billing|--topic|orders:1 9|-y", want: "Deleted 1 committed offset"},
 	{form: "delete-group", subjects: "group|billing", fields: "confirm| billing", command: "group|delete| billing|-y", want: "with 4 committed offsets"},
 	{form: "redrive", subjects: "group|jobs", fields: "topic|jobs |letters| 0:0 0:2",
-		command: "group|redrive|jobs|--topic|jobs |--letters| 0:0 0:2", want: "Redrove 2 jobs|1 pending dead letter left"},
+		command: "group|redrive|jobs |--topic|jobs |--letters| 0:0 0:2", want: "Redrove 2 jobs|1 pending dead letter left"},
 
 	{form: "trim-topic", subjects: "topic|orders", fields: "before|1|confirm|orders", command: "topic|trim|orders|--before|1|-y",
 		want: "nothing was deleted|orders-0 (end offset 0)", fails: true},

@@ -16,6 +16,15 @@ import (
 // ErrMembers reports that a change needs a group without members.
 var ErrMembers = errors.New("the group has members")
 
+// groupNamed returns the name without the spaces around it, unless a group has exactly that name.
+func groupNamed(ctx context.Context, a *admin.Client, typed string) string {
+	if typed == strings.TrimSpace(typed) {
+		return typed
+	}
+	name, _, _ := exactOrTrimmed(typed, admin.IsUnknownGroup, func(name string) (admin.GroupState, error) { return a.GroupState(ctx, name) })
+	return name
+}
+
 func checkEmpty(group string, g admin.GroupState) error {
 	if g.Members == 0 {
 		return nil
@@ -40,6 +49,7 @@ type resetToken struct {
 
 // Plan implements Planned.
 func (r ResetOffsets) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
+	r.Group = groupNamed(ctx, a, r.Group)
 	to, err := parsePosition(r.To)
 	if err != nil {
 		return Plan{}, err
@@ -89,6 +99,7 @@ func (r ResetOffsets) describe(rows []admin.OffsetReset, g admin.GroupState) str
 
 // Apply implements Planned.
 func (r ResetOffsets) Apply(ctx context.Context, a *admin.Client, token string) (Report, error) {
+	r.Group = groupNamed(ctx, a, r.Group)
 	var planned resetToken
 	if json.Unmarshal([]byte(token), &planned) != nil || len(planned.Moves) == 0 {
 		return Report{}, errToken
@@ -149,6 +160,7 @@ type DeleteOffsets struct {
 
 // Plan implements Planned.
 func (d DeleteOffsets) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
+	d.Group = groupNamed(ctx, a, d.Group)
 	scope, err := readScope(ctx, a, d.Topics)
 	if err != nil {
 		return Plan{}, err
@@ -182,6 +194,7 @@ func (d DeleteOffsets) Plan(ctx context.Context, a *admin.Client) (Plan, error) 
 
 // Apply implements Planned.
 func (d DeleteOffsets) Apply(ctx context.Context, a *admin.Client, token string) (Report, error) {
+	d.Group = groupNamed(ctx, a, d.Group)
 	plan, err := replan(ctx, a, d, token)
 	if err != nil || plan.Nothing {
 		return nothing[admin.DeletedOffset]("%s", plan.Summary), err
@@ -218,7 +231,8 @@ func (d DeleteGroups) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 	var names []string
 	var all []admin.CommittedOffset
 	for _, typed := range d {
-		name, g, err := exactOrTrimmed(typed, admin.IsUnknownGroup, func(name string) (admin.GroupState, error) { return a.GroupState(ctx, name) })
+		name := groupNamed(ctx, a, typed)
+		g, err := a.GroupState(ctx, name)
 		if err = cmp.Or(err, checkEmpty(name, g)); err != nil {
 			return Plan{}, err
 		}

@@ -18,7 +18,7 @@ type Redrive struct {
 // Run redrives the letters, or lists them in a dry run, and says how many remain.
 func (d Redrive) Run(ctx context.Context, a *admin.Client) (r Report, err error) {
 	o := d.Options
-	o.Topic, o.Warn = strings.TrimSpace(o.Topic), d.Warn
+	o.Group, o.Topic, o.Warn = groupNamed(ctx, a, o.Group), strings.TrimSpace(o.Topic), d.Warn
 	if o.Warn == nil {
 		o.Warn = func(text string) { r.warn("%s", text) }
 	}

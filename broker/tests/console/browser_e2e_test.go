@@ -211,6 +211,19 @@ func TestConsoleInBrowser(t *testing.T) {
 		b.until(`!document.querySelector("main img")`)
 	})
 
+	journey("delete records after a preview", func(b tab) {
+		b.open("/topics/invoices/partitions")
+		b.press("Delete records")
+		b.fill("before", " 2")
+		b.fill("partitions", "invoices-0"+browser.Enter)
+		b.sees("This will delete 2 records")
+		b.fill("confirm", "invoices "+browser.Enter)
+		b.sees("Deleted 2 records in 1 partition of invoices.")
+		b.open("/forms/delete-acl?principal=User:carol&permission=allow&operation=describe&resource=topic&name=payments&pattern=literal&host=*")
+		b.sees("This will delete 1 ACL")
+		b.inspect("/forms/delete-acl")
+	})
+
 	journey("grant a refused permission", func(b tab) {
 		b.open("/clients/refused?q=carol")
 		b.sees("refund-tool", "streambus acl create --allow User:carol")
