@@ -114,10 +114,11 @@ const page = (() => {
   document.addEventListener("submit", (event) => {
     const form = /** @type {HTMLFormElement} */ (event.target);
     if (!form.hasAttribute("data-command")) return;
-    const buttons = [...form.querySelectorAll("button")];
-    setTimeout(() => buttons.forEach((button) => (button.disabled = true)));
-    setTimeout(() => buttons.forEach((button) => (button.disabled = false)), 12000);
-    addEventListener("pageshow", () => buttons.forEach((button) => (button.disabled = false)), { once: true });
+    /** @type {(disabled: boolean) => void} */
+    const disable = (disabled) => form.querySelectorAll("button").forEach((button) => button.toggleAttribute("disabled", disabled));
+    setTimeout(disable, 0, true);
+    setTimeout(disable, 12000, false);
+    addEventListener("pageshow", () => disable(false), { once: true });
   });
 
   // Enter in the confirmation applies the preview. Otherwise it would press the form's first button, Preview.
