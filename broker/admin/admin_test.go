@@ -47,7 +47,7 @@ func TestParsePosition(t *testing.T) {
 			t.Errorf("%q: %+v, %v; want %+v", s, got, err, want)
 		}
 	}
-	for _, s := range []string{"", "x", "@", "@x", "@-", "@-x", "@--2h", "1.5", "99999999999999999999", " 1", "+-1", "@-5", "1,2", "7d", "-1d-1h", "2026-13-01"} {
+	for _, s := range []string{"", "x", "@", "@x", "@-", "@-x", "@--2h", "1.5", "99999999999999999999", "1 2", "-1 2h", "+-1", "@-5", "1,2", "7d", "-1d-1h", "2026-13-01"} {
 		if got, err := ParsePosition(s, now); err == nil || !strings.Contains(err.Error(), "use start, end, an offset") {
 			t.Errorf("%q: %+v, %v", s, got, err)
 		}
