@@ -39,6 +39,10 @@ var knownDifferences = []knownDifference{
 		reason: "Sarama and franz-go may report a connection that closes because its broker shuts down, and then continue.",
 	},
 	{
+		clients: `(restart|partial-offsets) kafkago consumer`, facts: `.error (Error\([56]\)|other)`, occurs: onBoth,
+		reason: "kafka-go may report errors to the application while a partition has no leader, and then continues.",
+	},
+	{
 		clients: `\S+ (franz|java) txn`, facts: `.Produce (CONCURRENT_TRANSACTIONS|OUT_OF_ORDER_SEQUENCE_NUMBER)`, occurs: onBoth,
 		reason: "With transaction version 2, a batch gets `CONCURRENT_TRANSACTIONS` while the coordinator is busy with the producer, and " +
 			"the batches behind a refused one get `OUT_OF_ORDER_SEQUENCE_NUMBER`. Java and franz-go retry both.",
