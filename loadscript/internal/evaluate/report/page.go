@@ -41,6 +41,7 @@ type page struct {
 	More     [][2]string
 	Shared   string
 	Reasons  []string
+	Targets  string // how many were missed; empty if the run has none
 	Live     bool   // a server sends updates
 	Running  string // for a live page before the verdict: how far the run is
 	Progress []progressBar
@@ -64,7 +65,7 @@ func writePage(w io.Writer, r *Results, live bool) error {
 		// With hashes instead of 'unsafe-inline', injected markup cannot run even if escaping fails.
 		CSP: fmt.Sprintf("default-src 'none'; script-src %s %s; style-src %s; img-src data:; base-uri 'none'; form-action 'none'",
 			SourceHash(library), SourceHash(code), SourceHash(style)),
-		Word: r.word(), Facts: facts(r), More: environment(r), Reasons: r.Verdict.Reasons, Live: live,
+		Word: r.word(), Facts: facts(r), More: environment(r), Reasons: r.Verdict.Reasons, Targets: r.targetTally(), Live: live,
 	}
 	if live {
 		p.CSP += "; connect-src 'self'"

@@ -27,6 +27,7 @@ type section struct {
 	Far        string // short name of the latency in the stage table's last column; empty if there is none
 	Cards      []card
 	Checks     []Check
+	TargetRows []targetRow
 	Heads      []string
 	Metrics    []latencyRow
 	Rows       []stageRow
@@ -109,6 +110,7 @@ func newSection(i int, s *Scenario, n int) section {
 	sec.Failures, sec.WireCards, sec.HeatMaps = failureCards(s), wireCards(s), s.Breakdown.heatMaps()
 	sec.LagFirst = s.aboutLag() || len(s.CatchUps) > 0 || !sec.Writes
 	sec.Faults, sec.ProbeRows, sec.EventRows, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
+	sec.TargetRows = targetRows(s)
 	sec.Heat = newHeat(s.Heat) != nil
 	sec.Lagged = slices.ContainsFunc(s.Series, func(r Second) bool { return len(r.Lags) > 0 })
 	for _, t := range []partTable{topicTable(s), consumerTable(s)} {

@@ -7,21 +7,33 @@ import (
 	"github.com/streambus/streambus/internal/text"
 )
 
+// targetRow is a target as the summary and the page show it.
+type targetRow struct{ Name, Measured, Outcome, Detail, Class string }
+
+func targetRows(s *Scenario) (list []targetRow) {
+	for _, t := range s.Targets {
+		row := targetRow{Name: t.Label(), Measured: t.Shown, Outcome: "met", Detail: t.Detail, Class: "ok"}
+		switch {
+		case t.Skipped:
+			row.Outcome, row.Class = "unknown", "info"
+		case !t.Pass:
+			row.Outcome, row.Class = "missed", "warn"
+		}
+		list = append(list, row)
+	}
+	return list
+}
+
 // targets prints each target of a scenario as met or missed.
 func (t *textWriter) targets(s *Scenario, prefix string) {
+	paint := map[string]func(string) string{"ok": t.paint.good, "info": t.paint.dim, "warn": t.paint.warn}
 	list := columns.Table{Indent: "  ", Right: []int{2}}
-	for _, target := range s.Targets {
-		outcome := t.paint.good("met")
-		switch {
-		case target.Skipped:
-			outcome = t.paint.dim("unknown")
-		case !target.Pass:
-			outcome = t.paint.warn("missed")
+	for _, row := range targetRows(s) {
+		outcome := paint[row.Class](row.Outcome)
+		if row.Detail != "" {
+			outcome += " (" + row.Detail + ")"
 		}
-		if target.Detail != "" {
-			outcome += " (" + target.Detail + ")"
-		}
-		list.Add("target", prefix+target.Label(), target.Shown, outcome)
+		list.Add("target", prefix+row.Name, row.Measured, outcome)
 	}
 	t.b.WriteString(list.Render(t.width))
 	t.blank()
