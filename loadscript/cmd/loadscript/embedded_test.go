@@ -43,6 +43,25 @@ func TestRunPlanWithEmbeddedBroker(t *testing.T) {
 	}
 }
 
+func TestOnlyARunThatBeginsReplacesTheBrokerLog(t *testing.T) {
+	opts := runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(), Quiet: true, Stdout: t.Output(), Stderr: t.Output()}
+	path := filepath.Join(opts.Out, brokerLog)
+	if err := os.WriteFile(path, []byte("earlier run"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	refused := tinyPlan()
+	flow := &refused.Scenarios[0].Produce[0]
+	flow.Pinned, flow.Partition = true, 99
+	for _, p := range []*plan.Plan{refused, tinyPlan()} {
+		code := runPlan(t.Context(), p, opts)
+		log, err := os.ReadFile(path)
+		kept := string(log) == "earlier run"
+		if err != nil || code.Refusal() != (p == refused) || kept != (p == refused) || exists(path+earlierSuffix) {
+			t.Errorf("exit code %d, and the log is %q, %v", code, log, err)
+		}
+	}
+}
+
 func TestRunPlanWhenTheBrokerCrashes(t *testing.T) {
 	bin := testenv.Program(t, "fakestreambus")
 	t.Setenv("FAKE_STREAMBUS", "crash")

@@ -41,6 +41,8 @@ func serveReport(port string, p *plan.Plan, stderr io.Writer) (*live.Report, err
 
 // outputs are the files and exporters that are written during a run.
 type outputs struct {
+	earlierLogs earlierLogs
+
 	sink        report.Sink // nil if there are no outputs
 	files       *report.Recorder
 	checkpoints *report.Checkpointer
@@ -113,6 +115,7 @@ func (o *outputs) begin() {
 		return
 	}
 	o.begun = true
+	o.earlierLogs.discard()
 	if o.opts.RemoveEarlier != nil {
 		o.beginErr = o.opts.RemoveEarlier()
 	}

@@ -100,7 +100,7 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) (c
 			fmt.Fprintf(one.Stdout, "run %d of %d%s", i*len(sides)+j+1, m.repeat*len(sides), end)
 			c := runPlan(ctx, p, one)
 			code = plan.Worse(code, c)
-			if refusal(c) || !exists(filepath.Join(one.Out, report.ResultsFile)) {
+			if c.Refusal() || !exists(filepath.Join(one.Out, report.ResultsFile)) {
 				return code // the run did not start, and neither would the next
 			}
 			done++

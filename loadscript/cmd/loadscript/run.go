@@ -119,6 +119,8 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	var c *cluster.Cluster
 	if len(opts.Brokers) == 0 {
 		preflight = append(preflight, checkDataDir(p, own, progress.Note)...)
+		out.earlierLogs = setAsideLogs(opts.Out, own.Nodes)
+		defer out.earlierLogs.restore() // after the brokers have stopped
 		if c, err = startCluster(ctx, own, opts, progress); err != nil {
 			if ctx.Err() != nil {
 				report.Printf(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent\n")
@@ -177,7 +179,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 			progress.Note("the broker did not exit within 10 s of SIGTERM and was killed")
 		}
 	}
-	res.Refused = !out.begun && refusal(plan.ExitCode(res.Verdict.ExitCode))
+	res.Refused = !out.begun && plan.ExitCode(res.Verdict.ExitCode).Refusal()
 	if !res.Refused {
 		out.begin()
 	}
@@ -190,9 +192,6 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	return res, plan.ExitPass
 }
-
-// refusal reports whether an exit code means that the script or the flags are wrong, rather than that the run failed.
-func refusal(code plan.ExitCode) bool { return code == plan.ExitConfig || code == plan.ExitScript }
 
 // runSeed draws the seed of one run's records. The segments of a distributed run derive the same one from its ID.
 func (o *runOptions) runSeed() uint64 {

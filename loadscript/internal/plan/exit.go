@@ -59,6 +59,9 @@ func (c ExitCode) String() string {
 var bySeverity = []ExitCode{ExitPass, ExitSignal, ExitThreshold, ExitInvalid, ExitUnreachable, ExitInternal, ExitKilled,
 	ExitConfig, ExitScript, ExitInvariant}
 
+// Refusal reports whether the code means that the script or the flags are wrong, rather than that the run failed.
+func (c ExitCode) Refusal() bool { return c == ExitConfig || c == ExitScript }
+
 // Worse returns the more severe code. A violated invariant outranks everything, an invalid measurement outranks a
 // failed threshold (its numbers cannot be trusted), and a failed threshold outranks a signal.
 func Worse(a, b ExitCode) ExitCode {

@@ -24,8 +24,11 @@ const (
 	CSVFile   = "sweep.csv"
 )
 
-// writeFiles replaces each result file atomically.
+// writeFiles replaces each result file atomically, unless the sweep keeps the earlier ones.
 func (s *Sweep) writeFiles() error {
+	if s.keepsEarlier {
+		return nil
+	}
 	if err := os.MkdirAll(s.opts.Dir, 0o755); err != nil {
 		return err
 	}

@@ -35,6 +35,8 @@ type Sweep struct {
 	lines  []*line
 	saved  map[string]run // the reusable runs of earlier sweeps, by directory
 	metric string         // the latency that is drawn
+
+	keepsEarlier bool // the result files are still those of an earlier sweep
 }
 
 // New returns a sweep of the variants, and reads the runs that earlier sweeps have left in o.Dir. It writes nothing.
@@ -179,7 +181,10 @@ const maxRetries = 2
 
 // Run makes the missing runs, and writes the result files before and after each. Cancelling ctx stops it; the run in
 // progress then counts only if it has violated an invariant. An error means that the files could not be written.
+// The files of an earlier sweep stay for as long as every run is refused.
 func (s *Sweep) Run(ctx context.Context) error {
+	_, missing := os.Stat(filepath.Join(s.opts.Dir, PageFile))
+	s.keepsEarlier = missing == nil
 	err, done := s.writeFiles(), 0
 	disturbed := map[string]int{} // discarded runs, by directory
 	var cooldown time.Duration
@@ -200,6 +205,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 			r = classify(res)
 			r.dir = dir
 		}
+		s.keepsEarlier = s.keepsEarlier && (res == nil && code.Refusal() || res != nil && res.Refused)
 		cooldown = r.throttle.Cooldown()
 		if ctx.Err() != nil && r.status != Violated {
 			return false
@@ -214,6 +220,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 		err = s.writeFiles()
 		return true
 	})
+	s.keepsEarlier = s.keepsEarlier && done > 0 // a sweep that reused every run has results too
 	return errors.Join(err, s.writeFiles())
 }
 

@@ -436,3 +436,32 @@ func TestRepeatedIDsQualifyTheVerdict(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestRefusedSweepKeepsEarlierFiles(t *testing.T) {
+	for name, tc := range map[string]struct {
+		res  *report.Results
+		code plan.ExitCode
+		kept bool
+	}{
+		"refused before the start": {nil, plan.ExitScript, true},
+		"refused by the cluster":   {&report.Results{Refused: true, Verdict: report.Verdict{ExitCode: int(plan.ExitConfig)}}, plan.ExitPass, true},
+		"failed":                   {nil, plan.ExitUnreachable, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := (&model{limit: 1000}).variant()
+			first := sweepOf(t, t.Context(), Options{Rates: []float64{100}}, v)
+			files := func() string { return read(t, first, PageFile) + read(t, first, ChartFile) + read(t, first, CSVFile) }
+			before := files()
+
+			v.Run = func(context.Context, *plan.Plan, string) (*report.Results, plan.ExitCode) { return tc.res, tc.code }
+			second := sweepOf(t, t.Context(), Options{Dir: first.opts.Dir, Rates: []float64{200}}, v)
+			if kept := files() == before; kept != tc.kept {
+				t.Errorf("the earlier files were kept: %v, want %v", kept, tc.kept)
+			}
+			var summary strings.Builder
+			if err := second.WriteText(&summary); err != nil || strings.Contains(summary.String(), PageFile) == tc.kept {
+				t.Errorf("the summary must name the page only if the sweep wrote it: %v\n%s", err, &summary)
+			}
+		})
+	}
+}

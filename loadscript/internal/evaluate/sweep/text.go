@@ -35,6 +35,9 @@ func (s *Sweep) summaryText(width int) string {
 		}
 		blocks = append(blocks, columns.Wrap("", s.metric+" of "+l.Name, width)+points.Render(width))
 	}
+	if s.keepsEarlier {
+		return strings.Join(append(blocks, "every run was refused, so the earlier results are unchanged\n", verdict), "\n")
+	}
 	files := "report   " + filepath.Join(s.opts.Dir, PageFile) + "\nresults  " + filepath.Join(s.opts.Dir, CSVFile) + ", " + ChartFile + "\n"
 	return strings.Join(append(blocks, files, verdict), "\n")
 }

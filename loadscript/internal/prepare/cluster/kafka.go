@@ -91,7 +91,7 @@ func kafkaNodes(ctx context.Context, o *Options, root string, free []int) (list 
 			return nil, links, fmt.Errorf("cluster: Kafka node %d: %w", id, err)
 		}
 		list = append(list, &node{
-			id: int32(id), addr: child.Loopback(p.client), log: logFile(o.Log, id), name: fmt.Sprintf("Kafka node %d", id),
+			id: int32(id), addr: child.Loopback(p.client), log: LogFile(o.Log, id), name: fmt.Sprintf("Kafka node %d", id),
 			command: func() *exec.Cmd { return exec.Command(cmd.Path, cmd.Args[1:]...) },
 		})
 	}

@@ -80,8 +80,8 @@ func ping(ctx context.Context, addr string, brokers int) error {
 	return err
 }
 
-// logFile returns a node's log path; node 1 uses log unchanged.
-func logFile(log string, id int) string {
+// LogFile returns a node's log path; node 1 uses log unchanged.
+func LogFile(log string, id int) string {
 	if id == 1 {
 		return log
 	}

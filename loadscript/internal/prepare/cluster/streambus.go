@@ -58,7 +58,7 @@ func streamBusNodes(_ context.Context, o *Options, root string, free []int) (lis
 	for i, m := range members {
 		n := &node{
 			id: int32(m.ID), addr: m.Client, http: child.Loopback(free[i*portsPerNode+2]),
-			log: logFile(o.Log, m.ID), name: binary, data: filepath.Join(root, fmt.Sprint("data", m.ID)),
+			log: LogFile(o.Log, m.ID), name: binary, data: filepath.Join(root, fmt.Sprint("data", m.ID)),
 			faults: map[*injection]bool{},
 		}
 		settings := []string{"http.listeners=http://" + n.http, "group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"}
