@@ -295,6 +295,10 @@ func (d *diagnosis) lagGrowth(name string) []report.Second {
 
 // saturatedCluster blames the cluster as a whole for a shortfall of records that loadscript had ready in time.
 func (d *diagnosis) saturatedCluster() string {
+	// The run's shortfall includes the outages, and a latency that failed outside them does not show one there.
+	if d.despiteOutages && isLatency(d.symptom.Metric) {
+		return ""
+	}
 	r, service := d.result, d.latency("produce.service_time")
 	rejected := float64(r.Totals.Failed) > (1-maxrate.MinAchieved)*float64(r.Totals.Handed)
 	if d.side != producerSide || d.shortfall() == "" || service < minSaturatedWait || rejected || r.Validity.GeneratorLimit != "" {

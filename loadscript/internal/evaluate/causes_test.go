@@ -94,6 +94,23 @@ func TestCauseNeedsEvidence(t *testing.T) {
 	}
 }
 
+// An outage at the end of the load leaves a shortfall, which says nothing about the latency before it.
+func TestShortfallOfAnOutageIsNoEvidenceOutsideIt(t *testing.T) {
+	t.Parallel()
+	median := plan.Threshold{Metric: "produce.latency", Stat: "p50", Op: "<", Value: 200e6}
+	ev := disrupted{median, 500 * time.Millisecond, kill, 0}.run(t, 60)
+	r := Describe(ev.schedule, nil)
+	ev.Evaluate(&r)
+	last := &r.Stages[len(r.Stages)-1]
+	last.Records, last.AckedRate = 30_000, 100
+	if (&diagnosis{ev: ev, result: &r}).shortfall() == "" {
+		t.Fatal("the run has no shortfall")
+	}
+	if b := ev.bottleneck(&r); b == nil || strings.Contains(b.Text, "achieved") || !strings.Contains(b.Text, "failed outside outages too") {
+		t.Errorf("%+v, want only figures from outside the outage", b)
+	}
+}
+
 func TestWindowThresholdSaysWhenItFailed(t *testing.T) {
 	t.Parallel()
 	limit := plan.Threshold{Metric: "produce.latency", Stat: "max", Op: "<", Value: 2e9, Window: 2 * time.Second}
