@@ -25,7 +25,8 @@
 // follow Kafka's broker where it differs:
 //
 //	        refuses                                  ignores, and reports as irregular
-//	gzip                                             bytes after the last member; reserved flags; a long name
+//	gzip                                             bytes after the last member; reserved flags; a long name. A second
+//	                                                 member is read, but is also irregular.
 //	snappy  S2's repeat codes; a later header of     a later header; a partial length after the last block
 //	        a version below 1
 //	lz4     a match too close to a block's end       whatever follows the first frame or an empty block; a wrong content

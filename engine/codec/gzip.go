@@ -117,6 +117,7 @@ func (g *gunzipper) nextMember(m *mode) error {
 	}
 	err := g.member(m)
 	if err == nil && len(rest) > gzipFraming {
+		m.tolerate() // librdkafka cannot read a second member
 		return nil
 	}
 

@@ -28,6 +28,15 @@ func TestStrictDecodingAcceptsWhatEncodersWrite(t *testing.T) {
 	}
 }
 
+// Kafka accepts such a batch, but librdkafka cannot read it, so the broker must compress it anew.
+func TestSecondGzipMemberIsIrregular(t *testing.T) {
+	packed := append(encode(t, batch.Gzip, []byte("first, ")), encode(t, batch.Gzip, []byte("second"))...)
+	got, irregular, err := DecodeStrict(nil, batch.Gzip, packed, 100)
+	if err != nil || string(got) != "first, second" || !irregular {
+		t.Errorf("got %q, irregular: %t, %v; want both members, and irregular", got, irregular, err)
+	}
+}
+
 // Earlier releases have stored such batches.
 func TestDecodeReadsWhatStrictDecodingDoesNot(t *testing.T) {
 	plain := bytes.Repeat([]byte("a"), 1000)
