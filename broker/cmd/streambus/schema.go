@@ -131,6 +131,9 @@ func schemaCheck(r *remote) *cobra.Command {
 		Use: "check SUBJECT FILE", Short: "Check whether a schema can be registered, without registering it", Args: cobra.ExactArgs(2),
 		Long: `Check a schema against a subject's compatibility level. If it is incompatible, the command prints one line per conflict,
 with the place in the schema and a remedy, and exits with code 1. Run it in a build pipeline before producers are deployed.
+
+A subject that does not exist accepts any valid schema as its first version, so the command says that nothing was compared,
+and exits with 0. To fail on a misspelled subject, test "subject_exists" in the output of --format json.
 ` + schemaFileHelp,
 		Example: `  streambus schema check orders-value order.avsc
   streambus schema check orders-value order.avsc --version 1`,
@@ -141,15 +144,15 @@ with the place in the schema and a remedy, and exits with code 1. Run it in a bu
 			}
 			v.Version = int(version)
 			reasons, err := registry.Check(ctx, v)
-			if err == nil && reasons == nil && registry.Lacks(ctx, v.Subject) {
-				printWarnings(c, change.NoSubject(v.Subject).Summary)
-			}
+			isNew := err == nil && reasons == nil && registry.Lacks(ctx, v.Subject)
 			switch {
 			case err != nil:
 				return err
 			case r.format.json:
 				err = printJSON(c.OutOrStdout(), map[string]any{"compatible": reasons == nil,
-					"reasons": append([]string{}, reasons...)})
+					"reasons": append([]string{}, reasons...), "subject_exists": !isNew})
+			case isNew:
+				_, err = fmt.Fprintln(columns.Fit(c.OutOrStdout()), change.NoSubject(v.Subject).Summary)
 			default:
 				_, err = fmt.Fprintln(columns.Fit(c.OutOrStdout()), cmp.Or(strings.Join(reasons, "\n"), "compatible"))
 			}
