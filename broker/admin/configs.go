@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path"
 	"slices"
 	"strconv"
 
@@ -105,6 +106,29 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 		}
 	}
 	return rows, err
+}
+
+// TopicDefault returns the value that a topic's setting has once it is unset, or "" if the broker names none.
+func (c *Client) TopicDefault(ctx context.Context, topic, key string) (string, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	query := kafka.ConfigQuery{Type: kmsg.ConfigResourceTypeTopic, Keys: []string{key}, Synonyms: true}
+	configs, err := query.DescribeOne(ctx, c.kgo, topic)
+	for _, s := range configs {
+		for _, synonym := range s.ConfigSynonyms { // in order of precedence
+			if synonym.Source == kmsg.ConfigSourceDynamicTopicConfig || synonym.Value == nil {
+				continue
+			}
+			// A key in milliseconds can inherit from one in minutes or hours, such as log.retention.hours.
+			unit := map[string]int64{".minutes": 60_000, ".hours": 3_600_000}[path.Ext(synonym.Name)]
+			n, notNumber := strconv.ParseInt(*synonym.Value, 10, 64)
+			if unit > 0 && notNumber == nil && n > 0 {
+				return strconv.FormatInt(n*unit, 10), nil
+			}
+			return *synonym.Value, nil
+		}
+	}
+	return "", c.explain("settings of topic "+topic, err)
 }
 
 // AlterSettings atomically sets and unsets settings of a resource. dryRun only validates.

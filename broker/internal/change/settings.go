@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -18,7 +17,7 @@ func AlterSettings(ctx context.Context, a *admin.Client, of admin.Resource, set,
 	if err != nil {
 		return Report{}, err
 	}
-	expiring, _ := PlanRetention(ctx, a, of.Topic, set) // the settings have been parsed
+	expiring, _ := PlanRetention(ctx, a, of.Topic, set, unset) // the settings have been parsed
 	rows, err := a.AlterSettings(ctx, of, values, Names(unset...), dryRun)
 	if err != nil {
 		return Report{}, err
@@ -39,22 +38,6 @@ func AlterSettings(ctx context.Context, a *admin.Client, of admin.Resource, set,
 	r.warnNoEffect(ctx, a, of, values)
 	r.warnCompactedDeadLetters(ctx, a, values["errors.deadletterqueue.topic.name"])
 	return r, nil
-}
-
-// PlanRetention previews the records that a new retention.ms among the settings makes expire. The plan has no token if
-// there are none, or if they cannot be counted, which must not prevent the change.
-func PlanRetention(ctx context.Context, a *admin.Client, topic string, set []string) (Plan, error) {
-	values, err := parseSettings(set)
-	ms, notNumber := strconv.ParseInt(values["retention.ms"], 10, 64)
-	if err != nil || notNumber != nil || topic == "" || ms < 0 || ms > time.Now().UnixMilli() {
-		return Plan{}, err
-	}
-	plan, err := Trim{topic, "@" + strconv.FormatInt(time.Now().UnixMilli()-ms, 10)}.Plan(ctx, a)
-	if err != nil || plan.Nothing {
-		return Plan{}, nil
-	}
-	records := count(deletedBy(plan.Rows.([]trimmed)), "record")
-	return Plan{Report{Summary: "let up to " + records + " of " + topic + " expire now", Rows: plan.Rows}, digest(values)}, nil
 }
 
 // warnNoEffect warns of each of the settings that the cluster stores but does not use.

@@ -131,6 +131,35 @@ func TestConsoleAppliesPreviews(t *testing.T) {
 		v.Post(form, "value", "7m", "plan", plan).Follow(v).Want(http.StatusOK, `retention.ms is now "420000"`)
 	})
 
+	t.Run("every setting that makes records expire needs a confirmation", func(t *testing.T) {
+		id := b.SeedTopic("aged")
+		form := func(key string) string {
+			return harness.FormURL("topic-setting", "topic", "aged", "id", id, "key", key)
+		}
+		v.Post(form("retention.ms"), "value", "-1").Want(http.StatusSeeOther)
+		must(b.Root.Produce(t.Context(), admin.ProduceOptions{Topic: "aged", Layout: `%d %v\n`},
+			strings.NewReader(fmt.Sprintln(time.Now().AddDate(0, 0, -30).UnixMilli(), "a"))))
+		v.Post(form("retention.ms"), "unset", "on").Want(http.StatusOK, "This will let up to 1 record of aged expire")
+
+		v.Post(form("retention.bytes"), "value", "1 GB").Want(http.StatusSeeOther)
+		plan := v.Post(form("retention.bytes"), "value", "10").Want(http.StatusOK, "This will let up to", "in 1 partition of aged expire").Field("plan")
+		v.Post(form("retention.bytes"), "value", "9", "plan", plan).Want(http.StatusOK, "This will let up to")
+		v.Post(form("retention.bytes"), "value", "10", "plan", plan).Follow(v).Want(http.StatusOK, `retention.bytes is now "10"`)
+		v.Post(form("retention.bytes"), "value", "20").Want(http.StatusSeeOther)
+	})
+
+	t.Run("retention applies only with the policy delete", func(t *testing.T) {
+		id := b.SeedTopic("table")
+		form := func(key string) string {
+			return harness.FormURL("topic-setting", "topic", "table", "id", id, "key", key)
+		}
+		v.Post(form("cleanup.policy"), "value", "compact").Want(http.StatusSeeOther)
+		must(b.Root.Produce(t.Context(), admin.ProduceOptions{Topic: "table", Layout: `%d %k %v\n`},
+			strings.NewReader(fmt.Sprintln(time.Now().Add(-time.Hour).UnixMilli(), "k a"))))
+		v.Post(form("retention.ms"), "value", "1m").Want(http.StatusSeeOther)
+		v.Post(form("cleanup.policy"), "value", "compact,delete").Want(http.StatusOK, "This will let up to 1 record of table expire")
+	})
+
 	t.Run("a reset does not bring a group back", func(t *testing.T) {
 		b.SeedDeadLetters("queue", 1, 1)
 		form := harness.FormURL("reset-offsets", "group", "queue")

@@ -91,8 +91,8 @@ var topicSettingForm = &form{
 		return streambus("topic alter", v["topic"]).flag("--set", set...).flag("--unset", unset...).String()
 	},
 	caution: func(r *request, v values) (change.Plan, error) {
-		set, _ := settingOf(v)
-		return change.PlanRetention(r.ctx, r.admin, v["topic"], set)
+		set, unset := settingOf(v)
+		return change.PlanRetention(r.ctx, r.admin, v["topic"], set, unset)
 	},
 	apply: func(r *request, v values) (change.Report, error) {
 		set, unset := settingOf(v)
