@@ -55,7 +55,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	membership.OnConflict = func(conflict decisions.Objection) { o.partitions().ResolveConflict(conflict) }
 	membership.LossyStart = b.restored() || len(topics.UnflushedAtCrash(b.engine)) > 0
-	membership.Expiry, membership.Rejoin = b.engine.Control(), len(rejoin) > 0
+	membership.Expiry, membership.Rejoin = b.engine, len(rejoin) > 0
 	if len(membership.Servers) <= 1 { // they may name no other broker
 		membership.Servers = slices.Concat(membership.Servers, rejoin)
 	}

@@ -205,7 +205,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	b.recordLosses(context.WithoutCancel(ctx), store)
 	b.topics, err = topics.Open(ctx, b.engine, store, live, b.o.Logger)
 	if err == nil && b.unrecordedLoss == nil {
-		b.engine.Control().ForgetUnflushed() // The logs are suspect until they are open.
+		b.engine.ForgetUnflushed() // The logs are suspect until they are open.
 	}
 	return store, err
 }
@@ -291,7 +291,7 @@ func (b *Broker) awaitUnfenced(ctx context.Context) error {
 	}
 	// The registration has meta.LossyStart now.
 	b.coordinators.UnmarkRestored()
-	b.engine.Control().ForgetUnflushed()
+	b.engine.ForgetUnflushed()
 	b.health.AwaitISR(m.health)
 	return nil
 }

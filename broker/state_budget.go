@@ -15,7 +15,7 @@ import (
 // limitState counts the metadata and the producers in the state budget, and reports refusals. The coordinators charge
 // the budget themselves.
 func (b *Broker) limitState(store *meta.Store) {
-	s, node, control := b.state, int32(b.o.Config.Int("node.id")), b.engine.Control()
+	s, node, control := b.state, int32(b.o.Config.Int("node.id")), b.engine
 	s.Measure(memory.Metadata, func() int64 { return store.Image().StateOn(node) })
 	s.Measure(memory.Producers, func() int64 { return control.ProducerPool().Used * api.ProducerBytes })
 	b.retainedIDs.Budget = s
@@ -38,7 +38,7 @@ func (b *Broker) retainedState() func() int64 {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Since(counted) >= time.Second { // One request may ask thousands of times.
-			producers, counted = b.engine.Control().RecentProducers(), time.Now()
+			producers, counted = b.engine.RecentProducers(), time.Now()
 		}
 		return b.state.UsedWithout(memory.Metadata, memory.TransactionalIDs, memory.Producers) +
 			b.retainedIDs.Bytes() + producers*api.ProducerBytes
@@ -101,6 +101,6 @@ func (b *Broker) reclaimProducers() {
 	producers := b.state.UsedBy(memory.Producers)
 	spared := min(b.state.Limit/16, (b.state.Limit-b.state.UsedWithout(memory.Producers))/2)
 	if keep := max(producers-b.state.Excess(), spared, api.ProducerBytes); keep < producers {
-		b.engine.Control().ReclaimProducers(keep / api.ProducerBytes)
+		b.engine.ReclaimProducers(keep / api.ProducerBytes)
 	}
 }

@@ -36,7 +36,7 @@ func TestIdleProducersDoNotDisplaceTopics(t *testing.T) {
 		capacity := meta.Capacity{MemoryBytes: 16 << 20}
 		b := &Broker{engine: e, state: &memory.State{Limit: memory.StateBytes(capacity.MemoryBytes)}}
 		b.retainedIDs.Budget = b.state
-		b.state.Measure(memory.Producers, func() int64 { return e.Control().ProducerPool().Used * api.ProducerBytes })
+		b.state.Measure(memory.Producers, func() int64 { return e.ProducerPool().Used * api.ProducerBytes })
 		store.SetAdmission(meta.Admission{Own: capacity, Essential: essentialTopic, OtherState: b.retainedState()})
 
 		p, err := partition.Open(e, "t-0", 0, engine.LogOptions{})
@@ -66,7 +66,7 @@ func TestIdleProducersDoNotDisplaceTopics(t *testing.T) {
 			b.state.Measure(memory.Metadata, func() int64 { return step.metadata })
 			b.reclaimProducers()
 			time.Sleep(time.Minute)
-			if got := e.Control().ProducerPool().Used; got != step.producers {
+			if got := e.ProducerPool().Used; got != step.producers {
 				t.Errorf("%d producers remain beside %d bytes of metadata, want %d", got, step.metadata, step.producers)
 			}
 		}

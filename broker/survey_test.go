@@ -7,7 +7,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -86,7 +85,7 @@ func beginInitialSync(c *harness.OrdersCluster) {
 	}
 	l, err := e.OpenLog("orders-0", engine.LogOptions{Replicated: true})
 	if err == nil {
-		err = replicalog.Of(l).BeginInitialSync(0)
+		err = l.BeginInitialSync(0)
 	}
 	if closed := e.Close(); err != nil || closed != nil {
 		c.T.Fatal(err, closed)

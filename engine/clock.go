@@ -36,13 +36,13 @@ func (c Clock) Jump() time.Duration {
 // so data that is recent by either is kept. A jump is accepted a minute later for each of its seconds, or after a day.
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
-// ObserveClocks implements enginectl.Engine.
-func (e engineControl) ObserveClocks(others []steady.Peer, brokers int) steady.Observation {
+// ObserveClocks calls steady.Clock.Observe on the engine's clock.
+func (e *Engine) ObserveClocks(others []steady.Peer, brokers int) steady.Observation {
 	return e.vol.ObserveClocks(others, brokers)
 }
 
-// MajorityTime implements enginectl.Engine.
-func (e engineControl) MajorityTime() time.Time { return e.vol.MajorityTime() }
+// MajorityTime returns steady.Clock.Agreed.
+func (e *Engine) MajorityTime() time.Time { return e.vol.MajorityTime() }
 
 // LimitTime tells the engine that the current time is no later than limit, whatever the wall clock says. The limit advances
 // with the monotonic clock, and bounds SteadyTime and the age of producers. The zero time lifts it.

@@ -13,7 +13,7 @@ import (
 // This file quarantines the corrupt ranges that reads and the scrubber find, and repairs them from other replicas (E7).
 
 // Corruption is an offset range of a log that is corrupt or unreadable. The engine does not serve it until
-// replicalog.Log.Repair has restored it.
+// Log.Repair has restored it.
 type Corruption struct {
 	Log         string
 	First, Next batch.Offset // records [First, Next)
@@ -152,10 +152,12 @@ func (p *logSegment) servable(from, end batch.Offset, limit int64) (batch.Offset
 // from, and none that ends above end. It returns as many as is convenient, or nothing if it lacks the first.
 type Source func(from, end batch.Offset) []byte
 
-// Repair implements replicalog.Log.
-func (r replicaControl) Repair(sources ...Source) (written int64, err error) {
-	l := r.l
-	own := func(from, end batch.Offset) []byte { return r.Salvage(from, end, salvageBytes) }
+// Repair restores the log's corrupt ranges from the sources, and serves each again once it verifies. A range that was
+// unreadable only for a while needs no source. Repair blocks appends while it writes, but not while it asks a source.
+// It returns the number of bytes that it rewrote. Errors: ErrNoIntactCopy, ErrCorrupt, ErrFull, ErrFailed, ErrClosed,
+// I/O errors.
+func (l *Log) Repair(sources ...Source) (written int64, err error) {
+	own := func(from, end batch.Offset) []byte { return l.Salvage(from, end, salvageBytes) }
 	op := repairOp{l: l, sources: append([]Source{own}, sources...)}
 	all := l.segments.acquireAll()
 	defer release(all)
@@ -333,9 +335,9 @@ func (p *logSegment) releaseQuarantine(d Corruption) {
 	}
 }
 
-// Salvage implements replicalog.Log.
-func (r replicaControl) Salvage(from, end batch.Offset, maxBytes int) []byte {
-	l := r.l
+// Salvage is this log as a Source for another copy's Repair: it returns about maxBytes of batches. In a quarantined
+// range it returns those that match their own CRC, which is not enough to serve them to anyone else.
+func (l *Log) Salvage(from, end batch.Offset, maxBytes int) []byte {
 	span, err := l.Read(from, end, maxBytes)
 	if err == nil {
 		defer span.Release()

@@ -98,7 +98,7 @@ func newCopy(t *testing.T, fs disk.FS, seed uint64) copyOf {
 		size := []int{50, 3000, 20_000, 90_000}[rng.IntN(4)]
 		appendAll(t, l, w, makeBatch(fmt.Sprint(i, strings.Repeat("x", size/2)), 2, 0))
 	}
-	ReplicaOf(l).SetHighWatermark(l.EndOffset())
+	l.SetHighWatermark(l.EndOffset())
 	if err := l.e.checkpoints.await(); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func newCopy(t *testing.T, fs disk.FS, seed uint64) copyOf {
 }
 
 func (c copyOf) source(from, end batch.Offset) []byte {
-	return ReplicaOf(c.Log).Salvage(from, end, 50_000)
+	return c.Log.Salvage(from, end, 50_000)
 }
 
 // damages are the ways in which a byte of a segment goes bad.
@@ -183,7 +183,7 @@ func TestDamageIsNeverServedAndIsRepaired(t *testing.T) {
 				}
 				a.mustStopAtDamage(t, []int{1, 30_000, 1 << 20}[rng.IntN(3)])
 				for len(a.Corruptions()) > 0 { // a read finds only the first range
-					written, err := ReplicaOf(a.Log).Repair(b.source)
+					written, err := a.Log.Repair(b.source)
 					if err != nil || name == "flipped" && written > 200_000 {
 						t.Fatalf("byte %d of %s: wrote %d bytes: %v", at, p.Path, written, err)
 					}
@@ -230,7 +230,7 @@ func TestReplicasRepairEachOther(t *testing.T) {
 		all = append(all, copyOf{l, d, want})
 	}
 	for i, c := range all {
-		if _, err := ReplicaOf(c.Log).Repair(all[(i+1)%3].source, all[(i+2)%3].source); err != nil {
+		if _, err := c.Log.Repair(all[(i+1)%3].source, all[(i+2)%3].source); err != nil {
 			t.Fatal(i, err)
 		}
 		c.mustBeIntact(t)
@@ -246,7 +246,7 @@ func TestRepairRefusesOtherRecords(t *testing.T) {
 		}
 	}
 	found, _ := a.Verify(nil)
-	written, err := ReplicaOf(a.Log).Repair(other.source, func(_, _ batch.Offset) []byte { return []byte("garbage") })
+	written, err := a.Log.Repair(other.source, func(_, _ batch.Offset) []byte { return []byte("garbage") })
 	if written != 0 || !errors.Is(err, ErrNoIntactCopy) || len(a.Corruptions()) != len(found) || len(found) < 3 {
 		t.Errorf("wrote %d bytes, and %d of %d ranges remain: %v", written, len(a.Corruptions()), len(found), err)
 	}
@@ -269,13 +269,13 @@ func TestPowerCutDuringRepair(t *testing.T) {
 		if found := l.Corruptions(); len(found) != 1 {
 			t.Fatalf("after opening: %v", found)
 		}
-		return l, func() error { _, err := ReplicaOf(l).Repair(b.source); return err }
+		return l, func() error { _, err := l.Repair(b.source); return err }
 	}, func(e *Engine, done bool) {
 		a := copyOf{Log: mustLog(t, e, "t-0", repairOptions), want: b.want}
 		if found, err := a.Verify(nil); err != nil || done && len(found) > 0 {
 			t.Fatalf("the repair was not durable: %v, %v", found, err)
 		}
-		if _, err := ReplicaOf(a.Log).Repair(b.source); err != nil {
+		if _, err := a.Log.Repair(b.source); err != nil {
 			t.Fatal(err)
 		}
 		a.mustBeIntact(t)
@@ -315,7 +315,7 @@ func TestTrimEndsCorruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	found, _ := a.Verify(nil)
-	if _, err := ReplicaOf(a.Log).Repair(); len(found) != 1 || !errors.Is(err, ErrNoIntactCopy) {
+	if _, err := a.Log.Repair(); len(found) != 1 || !errors.Is(err, ErrNoIntactCopy) {
 		t.Fatal(found, err)
 	}
 	for _, step := range []struct {
@@ -326,7 +326,7 @@ func TestTrimEndsCorruption(t *testing.T) {
 			t.Fatal(err)
 		}
 		left, _ := a.Verify(nil)
-		_, err := ReplicaOf(a.Log).Repair()
+		_, err := a.Log.Repair()
 		a.e.housekeeper.recountCorruption()
 		if len(left) != step.ranges || a.e.CorruptRanges() != step.ranges || (err != nil) != (step.ranges > 0) {
 			t.Errorf("trimmed to %d: %d ranges, %v; Repair: %v", step.to, a.e.CorruptRanges(), left, err)
@@ -356,7 +356,7 @@ func TestRepairGivesUpOnOverlongSegment(t *testing.T) {
 	}
 	for _, want := range []error{nil, ErrCorrupt} {
 		<-l.e.CorruptionFound()
-		if _, err := ReplicaOf(l).Repair(); !errors.Is(err, want) {
+		if _, err := l.Repair(); !errors.Is(err, want) {
 			t.Fatalf("Repair returned %v, want %v", err, want)
 		}
 	}
@@ -375,7 +375,7 @@ func TestTruncationQuarantinesDamage(t *testing.T) {
 				t.Fatalf("corrupt ranges %v after: %v", a.Corruptions(), err)
 			}
 			for len(a.Corruptions()) > 0 { // each attempt finds only one range
-				if _, err := ReplicaOf(a.Log).Repair(b.source); err != nil {
+				if _, err := a.Log.Repair(b.source); err != nil {
 					t.Fatal(err)
 				}
 				if err := a.Truncate(p.Next() - 1); err != nil && len(a.Corruptions()) == 0 {
@@ -412,7 +412,7 @@ func TestReadsBesideCorruptHeader(t *testing.T) {
 			if err := poke(a.disk, p.seg.Path, pos+7); err != nil {
 				t.Fatal(err)
 			}
-			_, err = ReplicaOf(a.Log).Repair()
+			_, err = a.Log.Repair()
 			return err == nil
 		})
 		if err != nil {

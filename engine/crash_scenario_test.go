@@ -34,7 +34,7 @@ func received(at batch.Offset) step {
 	return func(_ *Engine, l *Log) error {
 		b := makeBatch("received", 2, 0)
 		b.Stamp(at, 1)
-		if err := ReplicaOf(l).Receive(b, nil); err != nil {
+		if err := l.Receive(b, nil); err != nil {
 			return err
 		}
 		return l.opts().Observer.(*watcher).Wait(b.NextOffset())
@@ -67,7 +67,7 @@ func trimTo(to batch.Offset) step {
 }
 
 func restartAt(at batch.Offset) step {
-	return func(_ *Engine, l *Log) error { return syncWatcher(l, ReplicaOf(l).Restart(at)) }
+	return func(_ *Engine, l *Log) error { return syncWatcher(l, l.Restart(at)) }
 }
 
 func optioned(change func(*LogOptions)) step {
@@ -98,7 +98,7 @@ var scenarios = []scenario{
 	{name: "restart at its end", empty: true, steps: []step{restartAt(12), received(12)}},
 	{name: "restart after a trim", empty: true, steps: []step{trimTo(7), restartAt(2), received(2)}},
 	{name: "begin initial sync", empty: true,
-		steps: []step{restartAt(100), func(_ *Engine, l *Log) error { return ReplicaOf(l).BeginInitialSync(1) }, received(105)}},
+		steps: []step{restartAt(100), func(_ *Engine, l *Log) error { return l.BeginInitialSync(1) }, received(105)}},
 	{name: "receive", steps: []step{received(12), received(20), received(1000)}},
 	{name: "unlogged", steps: []step{optioned(func(o *LogOptions) { o.Durability = PageCache }),
 		optioned(func(o *LogOptions) { o.Durability = Fsync }), appended(100)}},

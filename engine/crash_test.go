@@ -97,7 +97,7 @@ func TestVerifyDuringADrop(t *testing.T) {
 	b := makeBatch("after a gap", 1, 0)
 	b.Stamp(2, 1)
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
-	if err := errors.Join(ReplicaOf(l).Receive(b, nil), w.Wait(3), e.checkpoints.await()); err != nil {
+	if err := errors.Join(l.Receive(b, nil), w.Wait(3), e.checkpoints.await()); err != nil {
 		t.Fatal(err)
 	}
 	doomed.Store(true)
@@ -323,7 +323,7 @@ func runProcess(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 		case 8:
 			if m := logs[name]; m != nil && open[name] != nil {
 				m.epoch++
-				ReplicaOf(open[name]).Fence(m.epoch)
+				open[name].Fence(m.epoch)
 				if _, err := open[name].Append(makeBatch("late", 1, 0), m.epoch-1, nil); !errors.Is(err,
 					ErrFencedLeader) && !errors.Is(err, ErrClosed) && e.Err() == nil && !disk.IsFull(err) {
 					return fmt.Errorf("a leader of epoch %d appends in epoch %d: %v", m.epoch-1, m.epoch, err)
@@ -462,7 +462,7 @@ func appendOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	m.acked = max(m.acked, int(at.Last)+1)
 	if l.Name() == compacted && rng.IntN(2) == 0 {
 		m.common = int(at.Last) + 1
-		ReplicaOf(l).SetHighWatermark(at.Last + 1)
+		l.SetHighWatermark(at.Last + 1)
 	}
 	return true
 }
@@ -476,7 +476,7 @@ func (m *model) give(rng *rand.Rand, l *Log, b batch.Batch) (at Appended, err er
 	for len(m.values) < int(b.BaseOffset()) { // it may end there if it receives nothing more
 		m.values = append(m.values, "")
 	}
-	return Appended{Base: b.BaseOffset(), Last: b.LastOffset()}, ReplicaOf(l).Receive(b, nil)
+	return Appended{Base: b.BaseOffset(), Last: b.LastOffset()}, l.Receive(b, nil)
 }
 
 func trimOne(rng *rand.Rand, l *Log, m *model) bool {
@@ -497,7 +497,7 @@ func restartOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	}
 	w.Reset(0)
 	m.restarting = true
-	if retry(func() error { return ReplicaOf(l).Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at ||
+	if retry(func() error { return l.Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at ||
 		int(l.EndOffset()) != at {
 		return false
 	}

@@ -57,12 +57,12 @@
 //
 // # Replicas
 //
-// engine/enginectl/replicalog is the view of a log that replication uses:
+// Replication uses these methods of a Log:
 //
 //	Fence             rejects appends from older leader epochs
-//	Read              lets a follower read, from memory, batches that the leader is still flushing
+//	ReadSendable      lets a follower read, from memory, batches that the leader is still flushing
 //	Receive           appends the leader's batches unchanged; compaction on the leader may have left offset gaps
-//	Log.Truncate      removes the batches that the new leader does not have (log_truncate.go)
+//	Truncate          removes the batches that the new leader does not have (log_truncate.go)
 //	Restart           empties the log and starts it at an offset, such as a leader's start above its end
 //	RestartWith       also adopts the leader's ProducerSnapshot
 //	SetHighWatermark  bounds retention, compaction and snapshots

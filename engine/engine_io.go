@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/diskmodel"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/pace"
@@ -42,7 +41,7 @@ func chooseIO(o *Options) (ring io.Closer, how *ioPath, err error) {
 
 	// A fault injector does not replace the backend. The backend is chosen as usual, and goes between its two layers.
 	var base disk.FS = disk.OS{}
-	if layers, ok := o.FS.(enginectl.DiskLayers); ok {
+	if layers, ok := o.FS.(DiskLayers); ok {
 		base, o.FS = layers.Below(), nil
 		defer func() { o.FS = layers.Above(o.FS) }()
 	}
@@ -297,3 +296,12 @@ func (e *Engine) deleteLater(n int64, work func()) bool {
 // paceDeletion waits until n more bytes may be freed. It returns false once the engine stops, because there are then no
 // appends that deleting in steps would protect.
 func (e *Engine) paceDeletion(n int64) bool { return e.pacer.Wait(pace.Delete, n, nil) }
+
+// DiskLayers is an Options.FS that injects faults into the real file system. The engine still chooses its backend by
+// Options.IO, and puts that between the two layers.
+type DiskLayers interface {
+	// Below returns the file system for the backend's system calls. io_uring bypasses it for the operations of a disk.Queue.
+	Below() disk.FS
+	// Above wraps the backend.
+	Above(backend disk.FS) disk.FS
+}

@@ -411,7 +411,7 @@ func TestAFencedLeaderWaitsForNoDisk(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				more = d.hung.Load()
-				ReplicaOf(l).Fence(2)
+				l.Fence(2)
 				returned := make(chan struct{})
 				go func() {
 					defer close(returned)

@@ -26,8 +26,8 @@ func (e *Engine) SetNewLogLimit(limit func() int) { e.newLogLimit.Store(&limit) 
 // OpenSegments returns the number of segments that hold a file descriptor. It takes no lock.
 func (e *Engine) OpenSegments() int { return int(e.count.openSegments.Load()) }
 
-// Segments implements enginectl.Log.
-func (l logControl) Segments() int {
+// Segments returns the number of the log's segments.
+func (l *Log) Segments() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.segments.list)
@@ -51,8 +51,9 @@ func (e *Engine) checkLimit(limit *func() int, reserved bool) error {
 	return fmt.Errorf("%w: the remaining file descriptors are reserved for connections and administration", syscall.EMFILE)
 }
 
-// SegmentsScarce implements enginectl.Engine.
-func (e engineControl) SegmentsScarce() bool {
+// SegmentsScarce reports whether nine tenths of the limit of SetNewLogLimit are open. A log with four segments or more
+// then rolls only at 128 MiB or after an hour, if its options ask for less, so that it cannot take the rest.
+func (e *Engine) SegmentsScarce() bool {
 	limit := e.newLogLimit.Load()
 	return limit != nil && e.OpenSegments() >= (*limit)()/10*9
 }
@@ -67,7 +68,7 @@ const (
 
 // conservesDescriptors reports whether the log must delay its rolls until scarceBytes or scarceAge. The caller holds mu.
 func (x *segmentList) conservesDescriptors() bool {
-	return len(x.list) >= scarceSegments && x.l.e.Control().SegmentsScarce()
+	return len(x.list) >= scarceSegments && x.l.e.SegmentsScarce()
 }
 
 // tooLarge reports whether the active segment may not grow to that size. The caller holds mu.

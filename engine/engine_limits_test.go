@@ -85,16 +85,16 @@ func TestOneLogCannotTakeAllDescriptors(t *testing.T) {
 			}
 			limit(40)
 			hasty, hurry := write("hasty-0", lo)
-			if hurry(100); hasty.Control().Segments() != 36 || hasty.EndOffset() != 100 {
-				t.Errorf("%s: %d segments with %d records", name, hasty.Control().Segments(), hasty.EndOffset())
+			if hurry(100); hasty.Segments() != 36 || hasty.EndOffset() != 100 {
+				t.Errorf("%s: %d segments with %d records", name, hasty.Segments(), hasty.EndOffset())
 			}
 			shop, sell := write("shop-0", LogOptions{SegmentBytes: 1})
-			if sell(3); shop.Control().Segments() != 3 {
-				t.Errorf("%s: another log has %d segments", name, shop.Control().Segments())
+			if sell(3); shop.Segments() != 3 {
+				t.Errorf("%s: another log has %d segments", name, shop.Segments())
 			}
 			limit(1000)
-			if hurry(10); hasty.Control().Segments() < 46 {
-				t.Errorf("%s: %d segments with enough descriptors", name, hasty.Control().Segments())
+			if hurry(10); hasty.Segments() < 46 {
+				t.Errorf("%s: %d segments with enough descriptors", name, hasty.Segments())
 			}
 		})
 	}
@@ -279,7 +279,7 @@ func TestFullDiskIsReclaimedAtOnce(t *testing.T) {
 					case "trim all":
 						must(t, l.Trim(3))
 					case "restart":
-						must(t, ReplicaOf(l).Restart(100))
+						must(t, l.Restart(100))
 					}
 					synctest.Wait()
 				}

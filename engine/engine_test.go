@@ -1114,7 +1114,7 @@ func TestPartitionsNamedLikeEngineFiles(t *testing.T) {
 		t.Fatalf("the logs are %q, want %q", e.Names(), names)
 	}
 	for _, name := range names {
-		if _, err := e.SetAside(name); err != nil {
+		if _, err := e.RemoveLog(name, Removal{Copy: KeptCopy}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -1173,7 +1173,7 @@ func TestForeignFilesAreNoCorruption(t *testing.T) {
 func TestSetAsideOnAnotherFileSystem(t *testing.T) {
 	e := mustOpen(t, smallOptions(mounted{disk.NewMem(), "/d/set-aside"}, "/d"))
 	l := committedLog(t, e)
-	if _, err := e.SetAside("t-0"); err == nil || !strings.Contains(err.Error(), "remove that link") || e.Err() != nil {
+	if _, err := e.RemoveLog("t-0", Removal{Copy: KeptCopy}); err == nil || !strings.Contains(err.Error(), "remove that link") || e.Err() != nil {
 		t.Fatalf("SetAside returns %v, and the engine's error is %v", err, e.Err())
 	}
 	must(t, received(6)(e, l))

@@ -20,7 +20,7 @@ var (
 	ErrClosed = fault.ErrClosed
 	// ErrNoLog means that the log to drop does not exist.
 	ErrNoLog = errors.New("no such log")
-	// ErrNoRoomForCopy means that the disk cannot hold a log's replacement beside it (enginectl.Engine.RemoveLog). The log stays open,
+	// ErrNoRoomForCopy means that the disk cannot hold a log's replacement beside it (Engine.RemoveLog). The log stays open,
 	// and a retry may succeed.
 	ErrNoRoomForCopy = errors.New("the disk has no room for a second copy")
 	// ErrLocked means that another process uses the data directory.
@@ -28,11 +28,13 @@ var (
 	// ErrCorrupt means that stored bytes differ from what was written, are unreadable or are missing. The error names the
 	// file and position. Corruption is never repaired silently.
 	ErrCorrupt = fault.ErrCorrupt
-	// ErrNoIntactCopy means that no source had the batches of a corrupt range as they were written (replicalog.Log.Repair).
+	// ErrNoIntactCopy means that no source had the batches of a corrupt range as they were written (Log.Repair).
 	ErrNoIntactCopy = errors.New("no intact copy of the records was found")
 	// ErrOffsetOutOfRange means that the offset is below the log's start or above its flushed end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrFencedLeader means that the append comes from a replaced leader (replicalog.Log.Fence). Nothing was appended.
+	// ErrUnknownSequence means that a batch does not begin its producer's sequence, and that the log does not know its predecessor.
+	ErrUnknownSequence = errors.New("the partition does not know the producer's previous batch; retry from the oldest unacknowledged one")
+	// ErrFencedLeader means that the append comes from a replaced leader (Log.Fence). Nothing was appended.
 	ErrFencedLeader = errors.New("the leader has been replaced")
 	// ErrTooLarge means that the batch exceeds the log's size limit.
 	ErrTooLarge = errors.New("record batch is too large")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
@@ -33,7 +32,7 @@ import (
 // until released, and queued batches are still reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
 	for _, c := range e.copies.Of(name) {
-		e.Control().ResolveCopy(c.Dir, enginectl.NoCopy)
+		e.ResolveCopy(c.Dir, NoCopy)
 	}
 	e.reservations.Release(name)
 	return e.drop(name, "")

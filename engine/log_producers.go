@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/txn"
 )
@@ -109,21 +108,22 @@ func (l *Log) OpenTxn(id batch.ProducerID) (epoch batch.ProducerEpoch, open bool
 	return l.state.Producers.Epoch(id)
 }
 
-// HasSequence implements replicalog.Log.
-func (r replicaControl) HasSequence(id batch.ProducerID) bool {
-	record, _ := r.Erased()
-	r.l.mu.Lock()
-	defer r.l.mu.Unlock()
+// HasSequence reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
+func (l *Log) HasSequence(id batch.ProducerID) bool {
+	record, _ := l.Erased()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	// Below record.Producers, compaction has removed batches of expired producers. A state whose newest batch lies there
 	// may have been rebuilt without the producer's real last batch.
-	return r.l.state.Producers.HasSequence(id) && !r.l.state.Producers.IdleSince(id, record.Producers)
+	return l.state.Producers.HasSequence(id) && !l.state.Producers.IdleSince(id, record.Producers)
 }
 
-// ProducerSnapshot implements replicalog.Log.
-func (r replicaControl) ProducerSnapshot(below batch.Offset) []byte {
-	r.l.mu.Lock()
-	producers := r.l.state.Producers.Below(below)
-	r.l.mu.Unlock()
+// ProducerSnapshot encodes the producer state of the batches below an offset, for a replica that starts there
+// (RestartWith). It returns nil if there is none. It does no I/O.
+func (l *Log) ProducerSnapshot(below batch.Offset) []byte {
+	l.mu.Lock()
+	producers := l.state.Producers.Below(below)
+	l.mu.Unlock()
 	if producers.Len() == 0 {
 		return nil
 	}
@@ -222,6 +222,15 @@ const MinProducerExpiration = 5 * time.Minute
 // more than an eviction from a full table keeps. No replica therefore evicts a recent producer.
 const maxRecentProducers = producer.MaxKept / 5 * 4 / 1000 * 1000
 
+// ProducerPool is one limit on producer state. At Limit, state older than MinProducerExpiration gives way. At a quarter
+// above it, Append refuses new producers. The caller can share that reserve among its users.
+//
+// Only a leader refuses, and never a marker: followers and recovery apply whatever it has accepted.
+type ProducerPool struct {
+	Of          string // for messages
+	Used, Limit int64  // producers, once for each log
+}
+
 // admitProducer checks that a leader's batch adds no producer to an exhausted pool. The caller holds mu. Error:
 // ErrTooManyProducers.
 func (l *Log) admitProducer(b batch.Batch) error {
@@ -240,36 +249,36 @@ func (l *Log) admitProducer(b batch.Batch) error {
 }
 
 // exhausted reports whether a pool has also used up its reserve, which is a quarter of its limit.
-func exhausted(p enginectl.ProducerPool) bool { return p.Used >= p.Limit+(p.Limit+3)/4 }
+func exhausted(p ProducerPool) bool { return p.Used >= p.Limit+(p.Limit+3)/4 }
 
-// ProducerPools implements enginectl.Log.
-func (l logControl) ProducerPools(id batch.ProducerID) (pools [2]enginectl.ProducerPool, isNew bool) {
+// ProducerPools returns the log's pool and the engine's, if a producer is new to the log. It does no I/O.
+func (l *Log) ProducerPools(id batch.ProducerID) (pools [2]ProducerPool, isNew bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producerPools(id)
 }
 
 // producerPools is ProducerPools for a caller that holds mu.
-func (l *Log) producerPools(id batch.ProducerID) (pools [2]enginectl.ProducerPool, isNew bool) {
+func (l *Log) producerPools(id batch.ProducerID) (pools [2]ProducerPool, isNew bool) {
 	if _, known := l.state.Producers.Epoch(id); known || id == batch.NoProducerID {
 		return pools, false
 	}
-	all := l.e.Control().ProducerPool()
+	all := l.e.ProducerPool()
 	if all.Used >= all.Limit {
 		l.e.producers.wakeHousekeeper()
 	}
 	l.state.Producers.SetTime(l.e.producers.now())
 	recent := l.state.RecentProducers(MinProducerExpiration, maxRecentProducers)
-	return [2]enginectl.ProducerPool{{Of: "this partition", Used: int64(recent), Limit: maxRecentProducers}, all}, true
+	return [2]ProducerPool{{Of: "this partition", Used: int64(recent), Limit: maxRecentProducers}, all}, true
 }
 
-// ProducerPool implements enginectl.Engine.
-func (e engineControl) ProducerPool() enginectl.ProducerPool {
-	return enginectl.ProducerPool{Of: "this broker", Used: e.producers.known.Load(), Limit: int64(e.o.MaxProducers)}
+// ProducerPool returns the pool of all logs. Logs that were opened or dropped count from the next retention check.
+func (e *Engine) ProducerPool() ProducerPool {
+	return ProducerPool{Of: "this broker", Used: e.producers.known.Load(), Limit: int64(e.o.MaxProducers)}
 }
 
-// RecentProducers implements enginectl.Engine.
-func (e engineControl) RecentProducers() (n int64) {
+// RecentProducers counts the producers that ReclaimProducers would spare. It visits all of them.
+func (e *Engine) RecentProducers() (n int64) {
 	for _, l := range e.catalog.open() {
 		l.mu.Lock()
 		l.state.Producers.SetTime(e.producers.now())
@@ -279,8 +288,9 @@ func (e engineControl) RecentProducers() (n int64) {
 	return n
 }
 
-// ReclaimProducers implements enginectl.Engine.
-func (e engineControl) ReclaimProducers(keep int64) {
+// ReclaimProducers expires the longest idle producers in the background, until at most keep remain, which must be
+// positive. It spares those that may still retry or have an open transaction.
+func (e *Engine) ReclaimProducers(keep int64) {
 	e.producers.target.Store(keep)
 	e.producers.wakeHousekeeper()
 }

@@ -81,8 +81,8 @@ func TestProducerLimitOfAllLogs(t *testing.T) {
 	wantDuplicate(t, a, producedBy(0, 0, false))
 	received := producedBy(9, 0, false)
 	received.Stamp(0, 3)
-	must(t, ReplicaOf(follower).Receive(received, nil))
-	if used := e.Control().ProducerPool().Used; used != 11 {
+	must(t, follower.Receive(received, nil))
+	if used := e.ProducerPool().Used; used != 11 {
 		t.Errorf("%d producers are counted", used)
 	}
 }
@@ -122,13 +122,13 @@ func TestCopiedProducersGiveWayOnlyIfOld(t *testing.T) {
 				o := smallOptions(disk.NewMem(), "/d")
 				o.MaxProducers, o.ProducerExpiration, o.TidyInterval = 8, x.expiration, time.Second
 				l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{})
-				replicaOf(l).SetCatchingUp(x.catchingUp)
+				l.SetCatchingUp(x.catchingUp)
 				for id := range batch.ProducerID(8) {
 					builder := batch.Builder{ProducerID: id, Sequenced: true}
 					builder.Add(time.Now().Add(-x.age), nil, []byte("v"))
 					b := builder.Batch()
 					b.Stamp(batch.Offset(id), 3)
-					must(t, replicaOf(l).Receive(b, nil))
+					must(t, l.Receive(b, nil))
 				}
 				time.Sleep(2 * time.Minute)
 				wantDuplicate(t, l, producedBy(0, 0, false))
@@ -157,7 +157,7 @@ func TestMirroredProducersGiveWayOnlyIfOld(t *testing.T) {
 					b := builder.Batch()
 					b.Stamp(batch.Offset(id), 0)
 					b.Adopt(0)
-					must(t, replicaOf(l).ReceiveAsLeader(epoch, b, nil))
+					must(t, l.ReceiveAsLeader(epoch, b, nil))
 				}
 				time.Sleep(3 * time.Second)
 				if _, refused := flood(t, l, 100, 6); refused == giveWay {
@@ -181,9 +181,9 @@ func TestReclaimProducers(t *testing.T) {
 		time.Sleep(MinProducerExpiration / 2)
 		for _, step := range []struct{ keep, want int64 }{{30, 30}, {25, 20}, {1, 10}} {
 			time.Sleep(crowdedExpiryInterval)
-			e.Control().ReclaimProducers(step.keep)
+			e.ReclaimProducers(step.keep)
 			synctest.Wait()
-			if got := e.Control().ProducerPool().Used; got != step.want {
+			if got := e.ProducerPool().Used; got != step.want {
 				t.Errorf("keeping %d leaves %d producers, want %d", step.keep, got, step.want)
 			}
 			wantDuplicate(t, l, producedBy(batch.ProducerID(30-step.want), 0, false))
@@ -197,7 +197,7 @@ func leaderSnapshot(t *testing.T) []byte {
 	l := mustLog(t, mustOpen(t, smallOptions(disk.NewMem(), "/d")), "t-0", LogOptions{Observer: w})
 	appendAll(t, l, w, idempotent(7, 0, 0, 2), idempotent(7, 0, 2, 2), idempotent(8, 0, 0, 1))
 	must(t, l.Trim(4))
-	return ReplicaOf(l).ProducerSnapshot(4)
+	return l.ProducerSnapshot(4)
 }
 
 // TestRestartTakesOverProducers cuts the power at each operation of a restart. A log that starts at the leader's start
@@ -211,10 +211,10 @@ func TestRestartTakesOverProducers(t *testing.T) {
 			cut.left.Store(never64)
 			e := mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
 			l := mustLog(t, e, "t-0", replicated())
-			must(t, ReplicaOf(l).Restart(old))
+			must(t, l.Restart(old))
 			must(t, received(old)(e, l))
 			cut.left.Store(n)
-			err := ReplicaOf(l).RestartWith(4, snapshot)
+			err := l.RestartWith(4, snapshot)
 			done = !cut.off.Swap(true)
 			_ = e.Close()
 			e = mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)))
@@ -237,7 +237,7 @@ func TestRestartRefusesAMalformedSnapshot(t *testing.T) {
 	snapshot := leaderSnapshot(t)
 	l := mustLog(t, mustOpen(t, smallOptions(disk.NewMem(), "/d")), "t-0", replicated())
 	for _, bad := range [][]byte{snapshot[:len(snapshot)-1], append(snapshot, 0)} {
-		if err := ReplicaOf(l).RestartWith(4, bad); !errors.Is(err, ErrCorrupt) || l.StartOffset() != 0 {
+		if err := l.RestartWith(4, bad); !errors.Is(err, ErrCorrupt) || l.StartOffset() != 0 {
 			t.Errorf("%v, and the log starts at %d", err, l.StartOffset())
 		}
 	}
@@ -278,7 +278,7 @@ func TestRetriesAreRecognized(t *testing.T) {
 }
 
 func (s *retryingLog) step() error {
-	ReplicaOf(s.l).SetHighWatermark(s.high)
+	s.l.SetHighWatermark(s.high)
 	switch n := s.rng.IntN(100); {
 	case n < 50:
 		return s.send()

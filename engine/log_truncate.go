@@ -28,7 +28,7 @@ import (
 // from the new leader. It waits for appends in progress and blocks new ones; the caller must ensure that those are
 // meant for the truncated log. It returns only once a checkpoint records the new end, however long the disk stays full.
 // It reads little of the log unless the removed batches are transactional or are the only ones known of their
-// producers. A replicated log first copies them to set-aside/ if they are unconfirmed (enginectl.Engine.MarkUnconfirmed).
+// producers. A replicated log first copies them to set-aside/ if they are unconfirmed (Engine.MarkUnconfirmed).
 // Errors: ErrOffsetOutOfRange if to is below the start, ErrFull if that copy does not fit, ErrFailed, ErrClosed, ErrCorrupt.
 func (l *Log) Truncate(to batch.Offset) error {
 	a, err := l.locks.lockExclusive()

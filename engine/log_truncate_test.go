@@ -323,7 +323,7 @@ func TestNothingBlocksWithoutACheckpoint(t *testing.T) {
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 		appendAll(t, l, w, makeBatch("a", 1, 0), makeBatch("b", 1, 0))
 		shortage.Store(true)
-		gap := func() error { return ReplicaOf(l).Receive(at(5, makeBatch("r", 1, 0)), nil) }
+		gap := func() error { return l.Receive(at(5, makeBatch("r", 1, 0)), nil) }
 		if err := gap(); !errors.Is(err, ErrResourceExhausted) {
 			t.Errorf("batch after an offset gap: %v", err)
 		}
@@ -359,7 +359,7 @@ func sentLog(t *testing.T, fs disk.FS) (*Log, *watcher) {
 	for i := range 10 {
 		appendAll(t, l, w, makeBatch(fmt.Sprint(i, strings.Repeat("x", hotBytes)), 1, 0))
 	}
-	ReplicaOf(l).SetHighWatermark(10)
+	l.SetHighWatermark(10)
 	return l, w
 }
 
@@ -367,7 +367,7 @@ func sentLog(t *testing.T, fs disk.FS) (*Log, *watcher) {
 func TestSentBytesSurviveTruncation(t *testing.T) {
 	for name, remove := range map[string]func(*Log) error{
 		"truncate": func(l *Log) error { return l.Truncate(4) },
-		"restart":  func(l *Log) error { return ReplicaOf(l).Restart(0) },
+		"restart":  func(l *Log) error { return l.Restart(0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, w := sentLog(t, disk.NewMem())

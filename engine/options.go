@@ -173,8 +173,8 @@ type LogOptions struct {
 	Metadata           bool          // may use nearly all of ReserveBytes; for the log that deletions depend on
 	Levels             codec.Levels  // compression levels for batches that compaction rewrites
 	Earlier            bool          // the log existed in an earlier run, so do not recreate it while any log is lost
-	Tiered             bool          // replicalog.Log.SetUploaded bounds retention and compaction
-	// Replicated makes the log a replica. SetHighWatermark and SetLeader of replicalog.Log then bound its irreversible
+	Tiered             bool          // Log.SetUploaded bounds retention and compaction
+	// Replicated makes the log a replica. SetHighWatermark and SetLeader of Log then bound its irreversible
 	// work.
 	Replicated bool
 	Observer   Observer // may be nil

@@ -531,11 +531,12 @@ func asCorrupt(err error) error {
 	return err
 }
 
-// Oversized implements replicalog.Log.
-func (r replicaControl) Oversized(from, end batch.Offset, maxBytes int) (size int) {
-	size, known := r.l.cachedSize(from, end)
+// Oversized returns the size of the first batch that Log.Read would return, if that exceeds maxBytes, and otherwise 0. It
+// reads at most batch headers, and does not verify them, so the result is a hint.
+func (l *Log) Oversized(from, end batch.Offset, maxBytes int) (size int) {
+	size, known := l.cachedSize(from, end)
 	if !known {
-		size = r.l.storedSize(from, end, maxBytes)
+		size = l.storedSize(from, end, maxBytes)
 	}
 	if size <= maxBytes {
 		return 0

@@ -425,7 +425,7 @@ func TestColdReadDuringTruncation(t *testing.T) {
 				d := newStalling()
 				e := mustOpen(t, coldOptions(d.FS, "/d"))
 				c := newColdLog(t, e, "t-0", LogOptions{Replicated: true}, slices.Repeat([]int{70_000}, 10)...)
-				ReplicaOf(c.Log).SetHighWatermark(high)
+				c.Log.SetHighWatermark(high)
 				before := &coldLog{Log: c.Log, batches: slices.Clone(c.batches)}
 				c.Prefetch(12, 20, 150_000)
 				synctest.Wait()

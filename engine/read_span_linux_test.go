@@ -23,8 +23,14 @@ func TestLentBytesSurviveTheCache(t *testing.T) {
 	for i, lent := range []bool{false, true} {
 		span.Release()
 		var err error
-		if span, err = l.Read(2, 4, 1<<20); err != nil || span.Lend() != lent {
-			t.Fatalf("reader %d: lending should be %t: %v", i+1, lent, err)
+		span, err = l.Read(2, 4, 1<<20)
+		must(t, err)
+		endLoan := span.Loan()
+		if (endLoan != nil) != lent {
+			t.Fatalf("reader %d: lending should be %t", i+1, lent)
+		}
+		if lent {
+			endLoan()
 		}
 	}
 	r, pipe, err := os.Pipe()

@@ -221,7 +221,7 @@ func TestOversizedAgreesWithRead(t *testing.T) {
 			o.CommitFileBytes = 4 << 20
 			c := newColdLog(t, mustOpen(t, o), "t-0", LogOptions{SegmentBytes: 700_000})
 			add(c, t, 3, sizes...)
-			r := replicaControl{l: c.Log}
+			r := c.Log
 			for from := range c.EndOffset() {
 				b := c.batches[from/2]
 				for _, limit := range []int{0, len(b) - 1, len(b), 250_000} {
@@ -253,7 +253,7 @@ func TestOversizedReadsOnlyHeaders(t *testing.T) {
 	// Verifying or reading the batch would find this.
 	must(t, poke(fs, partsOf(c.Log)[0].seg.Path, 450_000))
 	c.evict(t)
-	r := replicaControl{l: c.Log}
+	r := c.Log
 	reads.Store(0)
 	if got := r.Oversized(2, 6, 400_000); got != 0 || reads.Load() > 0 {
 		t.Errorf("a batch that the index shows to fit: %d, after %d reads", got, reads.Load())

@@ -78,13 +78,16 @@ func (e *Engine) staysUnflushed(id uint64) bool {
 	return found && (!e.unflushed.recorded.Load() || e.watermarks.suspects.has(id))
 }
 
-// UnflushedAtCrash implements enginectl.Engine.
-func (e engineControl) UnflushedAtCrash() []string {
+// UnflushedAtCrash returns the names of the logs that acknowledged without a flush when an earlier run crashed.
+// A kill of the process does not count, because the page cache survives it. Every start reports them again,
+// until ForgetUnflushed.
+func (e *Engine) UnflushedAtCrash() []string {
 	return slices.Sorted(maps.Values(e.unflushed.names))
 }
 
-// ForgetUnflushed implements enginectl.Engine.
-func (e engineControl) ForgetUnflushed() {
+// ForgetUnflushed says that the caller has durably recorded the result of UnflushedAtCrash, and waits for a checkpoint.
+// Later starts still report a log for as long as it is suspect, because its election may be yet to come.
+func (e *Engine) ForgetUnflushed() {
 	e.unflushed.recorded.Store(true)
 	if len(e.unflushed.names) > 0 {
 		_ = e.checkpoints.await() // The volume reports the error, and the engine retries after a shortage.

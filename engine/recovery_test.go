@@ -196,7 +196,7 @@ func TestLostEndOfTheCommitLog(t *testing.T) {
 						t.Error("verification does not report the doubt")
 					}
 					e, said := restart(t, after)
-					if !ReplicaOf(mustLog(t, e, "other-0", LogOptions{Replicated: true})).Suspect() || !strings.Contains(said.String(), "case=N") {
+					if !mustLog(t, e, "other-0", LogOptions{Replicated: true}).Suspect() || !strings.Contains(said.String(), "case=N") {
 						t.Errorf("the other replica is not suspect, or the engine does not say what it keeps:\n%s", said)
 					}
 					holds(t, smallOptions(crashed(after, 0), "/d"), slices.Concat(batches...))
@@ -265,7 +265,7 @@ func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
 			}
 			full, kept := crashed(fs, 1), int64(c.kept)*size
 			e, said := restart(t, fs)
-			if !ReplicaOf(mustLog(t, e, "t-0", LogOptions{Replicated: true})).Suspect() {
+			if !mustLog(t, e, "t-0", LogOptions{Replicated: true}).Suspect() {
 				t.Error("the replica is not suspect")
 			}
 			holds(t, smallOptions(crashed(fs, 0), "/d"), stored[:kept])
@@ -517,8 +517,8 @@ func TestCutSegmentOfACompactedLog(t *testing.T) {
 			if errors.Is(err, ErrCorrupt) != (c.want == offline) {
 				t.Fatalf("opening the log returns %v", err)
 			}
-			if err == nil && (ReplicaOf(l).Suspect() != unproven || strings.Contains(said.String(), "has lost its seal") != unproven) {
-				t.Errorf("the replica is suspect: %t; the engine logs:\n%s", ReplicaOf(l).Suspect(), said)
+			if err == nil && (l.Suspect() != unproven || strings.Contains(said.String(), "has lost its seal") != unproven) {
+				t.Errorf("the replica is suspect: %t; the engine logs:\n%s", l.Suspect(), said)
 			}
 		})
 	}
@@ -589,11 +589,11 @@ func TestKilledProcessMakesNoReplicaSuspect(t *testing.T) {
 		fs := booted{crashed(c.image, 1), c.boot}
 		c.harm(fs)
 		e, _ := restart(t, fs)
-		if got := e.Control().UnflushedAtCrash(); slices.Contains(got, "relaxed-0") != c.relaxed {
+		if got := e.UnflushedAtCrash(); slices.Contains(got, "relaxed-0") != c.relaxed {
 			t.Errorf("%s: unflushed at the crash: %v", name, got)
 		}
 		for log, want := range map[string]bool{"relaxed-0": c.relaxed, "t-0": c.fsync} {
-			if got := ReplicaOf(mustLog(t, e, log, LogOptions{Replicated: true})).Suspect(); got != want {
+			if got := mustLog(t, e, log, LogOptions{Replicated: true}).Suspect(); got != want {
 				t.Errorf("%s: %s is suspect: %t", name, log, got)
 			}
 		}
@@ -646,13 +646,13 @@ func TestUnflushedAtCrashLastsUntilForgotten(t *testing.T) {
 		{"a crash", func() {}, []string{"local-0", "t-0"}},
 		{"a clean shutdown", func() { must(t, e.Close()) }, []string{"local-0", "t-0"}},
 		{"an amendment", func() { must(t, e.checkpoints.awaitLog(local)) }, []string{"local-0", "t-0"}},
-		{"the record", func() { e.Control().ForgetUnflushed() }, []string{"t-0"}},
-		{"the election", func() { ReplicaOf(l).ClearSuspect(); e.Control().ForgetUnflushed() }, nil},
+		{"the record", func() { e.ForgetUnflushed() }, []string{"t-0"}},
+		{"the election", func() { l.ClearSuspect(); e.ForgetUnflushed() }, nil},
 	} {
 		step.do()
 		mem = crashed(mem, 0)
 		e = mustOpen(t, smallOptions(mem, "/d"))
-		if got := e.Control().UnflushedAtCrash(); !slices.Equal(got, step.want) {
+		if got := e.UnflushedAtCrash(); !slices.Equal(got, step.want) {
 			t.Fatalf("after %s: %v, want %v", step.name, got, step.want)
 		}
 		local, l = mustLog(t, e, "local-0", LogOptions{}), mustLog(t, e, "t-0", replicated())

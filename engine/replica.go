@@ -19,7 +19,7 @@ import (
 
 // This file holds a log's replication state, and the operations by which records pass between replicas, in this order:
 // fencing a replaced leader, receiving batches as a follower, restarting a log at an offset, and serving followers the
-// batches that are still being flushed. The interface replicalog.Log documents the methods of replicaControl.
+// batches that are still being flushed.
 
 // replicaState is a log's replication state.
 type replicaState struct {
@@ -41,7 +41,7 @@ type replicaState struct {
 	uploaded atomic.Int64
 
 	// unconfirmed is the end of the records that may have been acknowledged although the high watermark does not show it
-	// (enginectl.Engine.MarkUnconfirmed). The log's mutex guards it.
+	// (Engine.MarkUnconfirmed). The log's mutex guards it.
 	unconfirmed batch.Offset
 
 	// compactAhead lets compaction continue above uploaded (SetCompactAhead).
@@ -61,28 +61,33 @@ func (x *replicaState) ceiling(ends *core.State) batch.Offset {
 	return min(batch.Offset(x.high.Load()), ends.Flushed)
 }
 
-// SetHighWatermark implements replicalog.Log.
-func (r replicaControl) SetHighWatermark(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
+// SetHighWatermark sets the high watermark, below which the log will never be truncated. Retention and compaction do
+// not touch records above it. It only stores a number, and is needed only with LogOptions.Replicated.
+func (l *Log) SetHighWatermark(high batch.Offset) { l.replica.high.Store(int64(high)) }
 
-// SetCatchingUp implements replicalog.Log.
-func (r replicaControl) SetCatchingUp(on bool) { r.l.replica.catchingUp.Store(on) }
+// SetCatchingUp sets whether this replica is outside the ISR, so that the batches that it receives may be old. If their
+// timestamps agree, their producers do not count as recent. It only stores a flag.
+func (l *Log) SetCatchingUp(on bool) { l.replica.catchingUp.Store(on) }
 
-// SetLeader implements replicalog.Log.
-func (r replicaControl) SetLeader(on bool) { r.l.replica.leads.Store(on) }
+// SetLeader sets whether retention applies to this replica. A follower deletes only what its leader has deleted (Trim),
+// and nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
+func (l *Log) SetLeader(on bool) { l.replica.leads.Store(on) }
 
-// SetReplicatedEnd implements enginectl.Log.
-func (l logControl) SetReplicatedEnd(end batch.Offset) { l.replica.replicatedEnd.Store(int64(end)) }
+// SetReplicatedEnd sets the offset below which every replica has the log; initially 0. Compaction keeps the tombstones and
+// transaction markers from there on, because a replica that missed them would resurrect a deleted key or never end a
+// transaction. It only stores a number. A decrease may lag by less than LogOptions.DeleteRetention.
+func (l *Log) SetReplicatedEnd(end batch.Offset) { l.replica.replicatedEnd.Store(int64(end)) }
 
-// Cleaned implements replicalog.Log.
-func (r replicaControl) Cleaned() batch.Offset {
-	r.l.mu.Lock()
-	defer r.l.mu.Unlock()
-	return r.l.ckpt.cleaned
+// Cleaned returns where the last compaction ended. Any record below it may have caused older ones to be removed.
+func (l *Log) Cleaned() batch.Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ckpt.cleaned
 }
 
-// Fence implements replicalog.Log.
-func (r replicaControl) Fence(epoch batch.Epoch) {
-	l := r.l
+// Fence rejects all appends from leader epochs below epoch. That includes waiting appends that have no offset yet,
+// which return at once even if the disk hangs. A lower epoch than before has no effect.
+func (l *Log) Fence(epoch batch.Epoch) {
 	l.mu.Lock()
 	higher := int32(epoch) > l.replica.fence.Load()
 	if higher {
@@ -110,25 +115,30 @@ func (x *replicaState) checkFence(epoch batch.Epoch) error {
 // followerEpoch is above every leader epoch, so a follower is never fenced.
 const followerEpoch = math.MaxInt32
 
-// Receive implements replicalog.Log.
-func (r replicaControl) Receive(b batch.Batch, own Owner) error {
-	return r.ReceiveAsLeader(followerEpoch, b, own)
+// Receive appends a batch as it is in the leader's log. It keeps the offsets, epoch and timestamps, and does no
+// producer checks. Compaction on the leader may have left an offset gap before the batch; the first gap waits for a
+// checkpoint. The caller must have checked the CRC. Ownership and durability are as for Append. Errors:
+// ErrOffsetOutOfRange if the batch starts below the log's end, ErrTooLarge, ErrFull, ErrResourceExhausted, ErrFailed,
+// ErrClosed.
+func (l *Log) Receive(b batch.Batch, own Owner) error {
+	return l.ReceiveAsLeader(followerEpoch, b, own)
 }
 
-// ReceiveAsLeader implements replicalog.Log.
-func (r replicaControl) ReceiveAsLeader(epoch batch.Epoch, b batch.Batch, own Owner) error {
-	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || (b.Control() && len(b) > segment.MaxControl) {
+// ReceiveAsLeader is Receive for the leader of an epoch that copies batches unchanged from another log. It returns
+// ErrFencedLeader once that leader is replaced.
+func (l *Log) ReceiveAsLeader(epoch batch.Epoch, b batch.Batch, own Owner) error {
+	if most := commit.MaxBatch(l.e.o.CommitFileBytes); int64(len(b)) > most || (b.Control() && len(b) > segment.MaxControl) {
 		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch",
-			ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
+			ErrTooLarge, len(b), l.name, most, segment.MaxControl)
 	}
 
 	for {
-		_, err := appendOp{l: r.l, via: r.l.committer(), epoch: epoch, verbatim: true}.run(b, own)
+		_, err := appendOp{l: l, via: l.committer(), epoch: epoch, verbatim: true}.run(b, own)
 		switch {
 		case err == errRerouted:
 			// SetOptions has moved the log to the other committer, which the next attempt uses.
 		case errors.Is(err, errGap):
-			if err := r.prepareGap(b.BaseOffset()); err != nil {
+			if err := l.prepareGap(b.BaseOffset()); err != nil {
 				return err
 			}
 		default:
@@ -155,8 +165,7 @@ func (a appendOp) checkReceived(b batch.Batch) error {
 
 // prepareGap prepares the log for a batch that starts above its end, after checkReceived has returned errGap. A batch may
 // need two calls: one to allow gaps at all, and one to move the log's end.
-func (r replicaControl) prepareGap(to batch.Offset) error {
-	l := r.l
+func (l *Log) prepareGap(to batch.Offset) error {
 	if err := l.ensureErased(); err != nil {
 		return err
 	}
@@ -207,38 +216,43 @@ func (r replicaControl) prepareGap(to batch.Offset) error {
 	return nil
 }
 
-// Trim implements replicalog.Log.
-func (r replicaControl) Trim(to batch.Offset) error {
-	t := &trimOp{log: r.l, to: to, async: true}
+// TrimAsync is like Log.Trim, but does not wait until the trim is durable.
+func (l *Log) TrimAsync(to batch.Offset) error {
+	t := &trimOp{log: l, to: to, async: true}
 	for {
 		sent, written, err := t.send()
 		if err != nil || sent || written {
 			return err
 		}
 		// A log can start only at an offset that its segments have reached.
-		if err := r.l.writePending(); err != nil {
+		if err := l.writePending(); err != nil {
 			return err
 		}
 	}
 }
 
-// Restart implements replicalog.Log.
-func (r replicaControl) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
+// Restart durably empties the log and starts it at an offset. A replica needs this to start in the middle of a log, or
+// when its leader's start is above its end. Like Truncate, it waits for appends in progress and for a checkpoint, and
+// keeps a copy of unconfirmed records from that offset on. After an error the log is either unchanged or empty. Errors:
+// ErrOffsetOutOfRange below 0, ErrFull, ErrResourceExhausted, ErrCorrupt, ErrFailed, ErrClosed.
+func (l *Log) Restart(at batch.Offset) error { return l.RestartWith(at, nil) }
 
-// RestartWith implements replicalog.Log.
-func (r replicaControl) RestartWith(at batch.Offset, snapshot []byte) error {
-	return r.restart(followerEpoch, at, snapshot)
+// RestartWith is Restart for a log that takes over its leader's producer state: a ProducerSnapshot, or nil if there is
+// none. The state is durable together with the restart. A log that is empty at that offset already stays as it is.
+// Errors: those of Restart, and ErrCorrupt for a malformed snapshot.
+func (l *Log) RestartWith(at batch.Offset, snapshot []byte) error {
+	return l.restart(followerEpoch, at, snapshot)
 }
 
-// RestartAsLeader implements replicalog.Log.
-func (r replicaControl) RestartAsLeader(epoch batch.Epoch, at batch.Offset) error {
-	return r.restart(epoch, at, nil)
+// RestartAsLeader is Restart for the leader of an epoch that copies batches from another log. It returns ErrFencedLeader
+// once that leader is replaced, and ErrOffsetOutOfRange unless the log is empty.
+func (l *Log) RestartAsLeader(epoch batch.Epoch, at batch.Offset) error {
+	return l.restart(epoch, at, nil)
 }
 
 // restart empties the log and starts it at an offset, for the leader of an epoch or, with followerEpoch, for a follower.
 // snapshot is the producer state below that offset, or nil.
-func (r replicaControl) restart(epoch batch.Epoch, at batch.Offset, snapshot []byte) error {
-	l := r.l
+func (l *Log) restart(epoch batch.Epoch, at batch.Offset, snapshot []byte) error {
 	producers, err := parseProducers(snapshot)
 	if err != nil {
 		return err
@@ -344,7 +358,7 @@ func (a exclusiveLock) replaceAll(c truncation, producers *producer.Table) error
 // SendableObserver is an Observer that also wants to know when followers can read more of a log with
 // LogOptions.Replicated.
 type SendableObserver interface {
-	// Sendable reports that replicalog.Log.Read returns every record below end, although some are not flushed yet. It
+	// Sendable reports that Log.ReadSendable returns every record below end, although some are not flushed yet. It
 	// is called as the Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that
 	// is not Fsync, for batches that a follower receives, and when its cache has no space.
 	Sendable(end batch.Offset)
@@ -353,7 +367,7 @@ type SendableObserver interface {
 // flushing holds the batches of a log that the committer is flushing. The log's lock guards it.
 //
 // A leader sends batches to its followers while it flushes them, so that the flushes of all replicas overlap. Those
-// batches are in memory only, and a crash or a failed flush loses them. Only replicaControl reads them (E3).
+// batches are in memory only, and a crash or a failed flush loses them. Only ReadSendable reads them (E3).
 type flushing struct {
 	extents tail.Extents
 	// epochs has the leader epochs of those batches, which the log's own history does not have yet.
@@ -414,9 +428,9 @@ func (t *publisher) cachePortion(s *portion, group []commit.Entry) {
 	}
 }
 
-// Read implements replicalog.Log.
-func (r replicaControl) Read(from batch.Offset, maxBytes int) (Span, error) {
-	l := r.l
+// ReadSendable is Log.Read up to SendableEnd, for followers only. A Span holds either flushed batches or unflushed ones, so it
+// may end at FlushedEnd although more is sendable.
+func (l *Log) ReadSendable(from batch.Offset, maxBytes int) (Span, error) {
 	l.mu.Lock()
 	if from < l.core.Flushed || from >= l.sendableEnd() || l.core.Closed() {
 		l.mu.Unlock()
@@ -426,11 +440,12 @@ func (r replicaControl) Read(from batch.Offset, maxBytes int) (Span, error) {
 	return spanOf(l.flushing.extents, max(from, l.flushing.extents[0].Base), math.MaxInt64, maxBytes), nil
 }
 
-// SendableEnd implements replicalog.Log.
-func (r replicaControl) SendableEnd() batch.Offset {
-	r.l.mu.Lock()
-	defer r.l.mu.Unlock()
-	return r.l.sendableEnd()
+// SendableEnd is the offset after the last record that Read returns. It is at least FlushedEnd, and falls back to it if
+// the disk fails.
+func (l *Log) SendableEnd() batch.Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sendableEnd()
 }
 
 // sendableEnd returns the offset after the last record that a follower can read. The caller holds mu.
@@ -441,9 +456,8 @@ func (l *Log) sendableEnd() batch.Offset {
 	return l.core.Flushed
 }
 
-// EpochEnd implements replicalog.Log.
-func (r replicaControl) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
-	l := r.l
+// SendableEpochEnd is Log.EpochEnd of the log up to SendableEnd.
+func (l *Log) SendableEpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// This file computes the digest by which replicas compare their logs. replicaControl.View pins the segments of a range,
+// This file computes the digest by which replicas compare their logs. Log.View pins the segments of a range,
 // and View.Digest reads and verifies them, and passes their batches to internal/digest.
 
 type (
@@ -50,9 +50,10 @@ type viewPart struct {
 	from, size int64
 }
 
-// View implements replicalog.Log.
-func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
-	l := r.l
+// View returns a View, which the caller must release. high is a high watermark that this replica has reached. The range
+// must end at or below the leader's last stable offset for it, or at or below high if it is Unstable. Errors:
+// ErrOffsetOutOfRange, ErrCompactedBeyond, ErrCorrupt if any range of the log is quarantined, ErrClosed, ErrFailed.
+func (l *Log) View(of DigestRange, high batch.Offset) (*View, error) {
 	if err := l.writePending(); err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (r replicaControl) View(of DigestRange, high batch.Offset) (*View, error) {
 	defer l.mu.Unlock()
 	ends, list := &l.core, l.segments.list
 	stable := l.state.LastStable(min(max(high, l.replica.ceiling(ends)), ends.Written))
-	erased, _ := r.Erased()
+	erased, _ := l.Erased()
 	// Compaction never passes the last stable offset, so a record above it is one that an unclean election has outdated.
 	compacted := min(erased.Compacted, stable)
 

@@ -66,11 +66,11 @@ func (h *digestHistory) replicate(from *Log, to *digestReplica) {
 		must(h.t, err)
 		at = s.Next()
 		s.Release()
-		_, _, err = eachBatch(all, func(b batch.Batch) (bool, error) { return true, ReplicaOf(to.Log).Receive(b, nil) })
+		_, _, err = eachBatch(all, func(b batch.Batch) (bool, error) { return true, to.Log.Receive(b, nil) })
 		must(h.t, err)
 	}
 	h.awaitFlush(to.Log)
-	ReplicaOf(to.Log).SetHighWatermark(to.EndOffset())
+	to.Log.SetHighWatermark(to.EndOffset())
 }
 
 // copyFrom replaces a replica's log with a copy of another, as a reassignment does.
@@ -79,8 +79,8 @@ func (h *digestHistory) copyFrom(from *Log, r *digestReplica, e *Engine) {
 	r.lo = LogOptions{Replicated: true, SegmentBytes: int64(400 + h.rng.IntN(2000)), IndexIntervalBytes: 200, MinDirtyRatio: 0.001,
 		DeleteRetention: time.Second, Tiered: h.rng.IntN(4) == 0}
 	r.Log = mustLog(h.t, e, fmt.Sprint("t-", h.logs), r.lo)
-	if erased, ok := ReplicaOf(from).Erased(); ok {
-		must(h.t, ReplicaOf(r.Log).Inherit(erased.Offsets, ErasedSource{}))
+	if erased, ok := from.Erased(); ok {
+		must(h.t, r.Log.Inherit(erased.Offsets, ErasedSource{}))
 	}
 	h.replicate(from, r)
 	must(h.t, r.Trim(from.StartOffset()))
@@ -140,14 +140,14 @@ func (h *digestHistory) records(id int, now time.Time) batch.Batch {
 
 // disturb does something to one replica that leaves its effective contents as they are.
 func (h *digestHistory) disturb(r *digestReplica) {
-	switch replica := ReplicaOf(r.Log); h.rng.IntN(12) {
+	switch replica := r.Log; h.rng.IntN(12) {
 	case 0: // retention, DeleteRecords or tiering, which reach the replicas at different times
 		must(h.t, r.Trim(r.StartOffset()+batch.Offset(h.rng.Int64N(int64(r.EndOffset()-r.StartOffset())/8+1))))
 	case 1, 2:
 		h.write()
 	default:
 		r.clock.Add(h.rng.Int64N(2000))
-		replica.SetFullISR(h.rng.IntN(5) > 0)
+		replica.SetReplicatedEnd(batch.Offset(min(h.rng.IntN(5), 1)) << 62) // It is 0 in one case of five.
 		replica.SetUploaded(r.EndOffset() - batch.Offset(h.rng.IntN(40)))
 		replica.SetCompactAhead(h.rng.IntN(2) == 0)
 		compacting := r.lo
@@ -182,7 +182,7 @@ func (h *digestHistory) digests(of DigestRange, high batch.Offset) (want Digest,
 }
 
 func digestOf(l *Log, of DigestRange, high batch.Offset, o DigestOptions) (Digest, error) {
-	v, err := ReplicaOf(l).View(of, high)
+	v, err := l.View(of, high)
 	if err != nil {
 		return Digest{}, err
 	}
@@ -343,7 +343,7 @@ func TestDigestTellsALostBatchFromCompaction(t *testing.T) {
 			b.Add(time.UnixMilli(1), nil, []byte("value"))
 			built := b.Batch()
 			built.Stamp(at, 1)
-			must(t, ReplicaOf(l).Receive(built, nil))
+			must(t, l.Receive(built, nil))
 		}
 		h.awaitFlush(l)
 		d, err := digestOf(l, DigestRange{To: 3}, 4, DigestOptions{})

@@ -23,7 +23,7 @@ import (
 // ConfirmComplete, at the end, resolves all three once the replica is in the ISR.
 
 // Erased is the record of what compaction has removed from a log, or from the logs that it was copied from. A follower
-// passes its leader's to Erased.Resume, and then calls replicalog.Log.Inherit or replicalog.Log.MarkStale as that says.
+// passes its leader's to Erased.Resume, and then calls Log.Inherit or Log.MarkStale as that says.
 type Erased = erased.Record
 
 // ErasedOffsets is the part of Erased that a copy inherits.
@@ -39,22 +39,25 @@ const (
 	ResumeStartOver = erased.StartOver
 )
 
-// Erased implements replicalog.Log.
-func (r replicaControl) Erased() (record Erased, ok bool) {
-	if p := r.l.replica.erased.Load(); p != nil {
+// Erased returns the log's record. ok is false for a log without one, which has never had an offset gap or been
+// compacted. It takes no lock.
+func (l *Log) Erased() (record Erased, ok bool) {
+	if p := l.replica.erased.Load(); p != nil {
 		return *p, true
 	}
 	return record, false
 }
 
-// Inherit implements replicalog.Log.
-func (r replicaControl) Inherit(o ErasedOffsets, from ErasedSource) error {
-	return r.l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
+// Inherit durably records what compaction has removed from the log that this one is copied from. Call it before Receive.
+// Errors: ErrFull, ErrResourceExhausted, ErrFailed, ErrClosed.
+func (l *Log) Inherit(o ErasedOffsets, from ErasedSource) error {
+	return l.updateErased(func(was Erased) Erased { return was.Inherit(o, from) })
 }
 
-// MarkStale implements replicalog.Log.
-func (r replicaControl) MarkStale(required batch.Offset) error {
-	return r.l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
+// MarkStale durably records that the log must be replaced by a copy that reaches the offset required (Engine.RemoveLog).
+// Errors: those of Inherit.
+func (l *Log) MarkStale(required batch.Offset) error {
+	return l.updateErased(func(was Erased) Erased { return was.MarkStale(required) })
 }
 
 // raiseErased durably records a removal, before it happens (erased.X1). It creates the record if there is none.
@@ -66,7 +69,7 @@ func (l *Log) raiseErased(o ErasedOffsets) error {
 // compacted log with gaps and no record for one of an older release, and assumes the worst.
 func (l *Log) ensureErased() error { return l.raiseErased(ErasedOffsets{}) }
 
-// updateErased changes the record, first on disk and then in memory. Errors: those of replicalog.Log.Inherit.
+// updateErased changes the record, first on disk and then in memory. Errors: those of Log.Inherit.
 func (l *Log) updateErased(change func(Erased) Erased) error { return l.storeErased(change, false) }
 
 // assumeErased is updateErased for a change that must take effect even on a full disk. If it is not stored, the next
@@ -83,7 +86,7 @@ func (l *Log) storeErased(change func(Erased) Erased, always bool) error {
 	}
 	defer l.locks.unlock(core.SnapshotLock)
 
-	was, ok := replicaOf(l).Erased()
+	was, ok := l.Erased()
 	now := change(was)
 	if ok && now == was {
 		return nil
@@ -155,22 +158,24 @@ func (l *Log) readErased() error {
 	return nil
 }
 
-// NeedsInitialSync implements replicalog.Log.
+// NeedsInitialSync reports whether BeginInitialSync must be called before the log receives anything from the leader of
+// an epoch. Only an empty compacted log needs that.
 //
+// //
 // A replica is in initial sync from its empty start until it first joins the ISR. Its first leader keeps the tombstones
 // and transaction markers that the replica still needs (SetReplicatedEnd), but a later leader may have removed them
 // before the new replica existed. That leader's Erased record would show it, but a release before format 5 keeps none.
 // Checkpoints therefore record the leader epoch in which the initial sync began.
-func (r replicaControl) NeedsInitialSync(epoch batch.Epoch) bool {
-	l := r.l
+func (l *Log) NeedsInitialSync(epoch batch.Epoch) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.opts().Compact && l.core.Start == l.core.Next && l.ckpt.initialSync != commit.InitialSyncTag(epoch)
 }
 
-// BeginInitialSync implements replicalog.Log.
-func (r replicaControl) BeginInitialSync(epoch batch.Epoch) error {
-	l := r.l
+// BeginInitialSync checkpoints that an empty log starts its initial sync under the leader of an epoch. The same
+// checkpoint allows offset gaps, which saves Receive from waiting for another. Errors: ErrFull, ErrResourceExhausted,
+// ErrFailed, ErrClosed.
+func (l *Log) BeginInitialSync(epoch batch.Epoch) error {
 	if err := l.ensureErased(); err != nil {
 		return err
 	}
@@ -193,17 +198,16 @@ func (r replicaControl) BeginInitialSync(epoch batch.Epoch) error {
 	return nil
 }
 
-// InitialSync implements replicalog.Log.
-func (r replicaControl) InitialSync(epoch batch.Epoch) (syncing, sameEpoch bool) {
-	l := r.l
+// InitialSync reports whether the log is in initial sync, and whether that began in this epoch.
+func (l *Log) InitialSync(epoch batch.Epoch) (syncing, sameEpoch bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ckpt.initialSync != 0, l.ckpt.initialSync == commit.InitialSyncTag(epoch)
 }
 
-// CompleteInitialSync implements replicalog.Log.
-func (r replicaControl) CompleteInitialSync() {
-	l := r.l
+// CompleteInitialSync ends the initial sync. It does not wait for the checkpoint that records this, so after a crash
+// the replica may repeat the sync needlessly.
+func (l *Log) CompleteInitialSync() {
 	l.mu.Lock()
 	was := l.ckpt.initialSync
 	l.ckpt.initialSync = 0
@@ -225,8 +229,8 @@ func (e *Engine) MarkDiverged(name string) error {
 	return e.vol.Classify(logdir.In(e.o.FS, e.o.Dir, name).Mark(logdir.DivergedFile))
 }
 
-// Diverged implements replicalog.Log.
-func (r replicaControl) Diverged() bool { return r.l.replica.diverged.Load() }
+// Diverged reports whether the log has the mark of Engine.MarkDiverged. It takes no lock.
+func (l *Log) Diverged() bool { return l.replica.diverged.Load() }
 
 // loadDiverged reads the mark of a log that is being opened. A log that ends at offset 0 has nothing that could differ,
 // and loses the mark. Errors: I/O errors.
@@ -248,15 +252,16 @@ func (l *Log) clearDiverged() {
 	_ = l.e.vol.Classify(l.dir.Unmark(logdir.DivergedFile)) // The volume reports a failed disk.
 }
 
-// ConfirmComplete implements replicalog.Log.
-func (r replicaControl) ConfirmComplete() {
-	l := r.l
-	r.ClearSuspect()
-	r.CompleteInitialSync()
+// ConfirmComplete records that the log has all committed records, as a member of the ISR does. It is then no longer suspect,
+// diverged, in its initial sync or Erased.Short. If it was short, each PendingCopy that it replaces becomes a KeptCopy. It does
+// I/O only in the first call after a replacement, Engine.MarkDiverged or an unclean election.
+func (l *Log) ConfirmComplete() {
+	l.ClearSuspect()
+	l.CompleteInitialSync()
 	l.clearDiverged()
 	l.e.reservations.ReplacementComplete(l.name)
 
-	was, ok := r.Erased()
+	was, ok := l.Erased()
 	end := l.EndOffset()
 	if !ok || was.Complete(end) == was {
 		return

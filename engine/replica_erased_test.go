@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -38,7 +39,7 @@ func (x *erasing) open() {
 	x.w = newWatcher()
 	x.l = mustLog(x.t, x.e, "t-0", LogOptions{Observer: x.w, Replicated: true, Compact: true, MinDirtyRatio: 0.001,
 		DeleteRetention: time.Millisecond, SegmentBytes: 1000})
-	ReplicaOf(x.l).SetFullISR(true)
+	x.l.SetReplicatedEnd(math.MaxInt64)
 }
 
 // fill rolls the segments with updates of one key.
@@ -54,7 +55,7 @@ func (x *erasing) compact() error {
 	for began := x.e.vol.SteadyTime(); x.e.vol.SteadyTime().Sub(began) < 2*time.Millisecond; { // the last horizon passes
 		time.Sleep(time.Millisecond)
 	}
-	ReplicaOf(x.l).SetHighWatermark(x.l.FlushedEnd())
+	x.l.SetHighWatermark(x.l.FlushedEnd())
 	return compactOnce(x.l)
 }
 
@@ -65,12 +66,26 @@ func (x *erasing) restart() {
 
 // startOver replaces the log with an empty one that must reach an offset.
 func (x *erasing) startOver(required batch.Offset) error {
-	must(x.t, ReplicaOf(x.l).MarkStale(required))
-	_, err := x.e.SetAside("t-0")
+	must(x.t, x.l.MarkStale(required))
+	how := replaceStale
+	if older := x.e.copies.Pending("t-0"); len(older) > 0 && x.l.EndOffset() < older[len(older)-1].Required {
+		how.Copy = NoCopy // The first copy has more records.
+	}
+	_, err := x.e.RemoveLog("t-0", how)
 	if err == nil {
 		x.open()
 	}
 	return err
+}
+
+// replaceStale is how the broker removes a stale log.
+var replaceStale = Removal{Copy: PendingCopy, Replaced: true}
+
+// deletePending deletes the pending copies, as the broker does once it has verified their replacement.
+func (x *erasing) deletePending() {
+	for _, c := range x.e.copies.Pending("t-0") {
+		x.e.ResolveCopy(c.Dir, NoCopy)
+	}
 }
 
 func (x *erasing) awaitDeletions() {
@@ -82,7 +97,7 @@ func (x *erasing) awaitDeletions() {
 	}
 }
 
-func (x *erasing) record() Erased { r, _ := ReplicaOf(x.l).Erased(); return r }
+func (x *erasing) record() Erased { r, _ := x.l.Erased(); return r }
 
 // TestErasedSurvivesAPowerCut checks erased.X1 at each operation of a round that removes a tombstone.
 func TestErasedSurvivesAPowerCut(t *testing.T) {
@@ -93,12 +108,12 @@ func TestErasedSurvivesAPowerCut(t *testing.T) {
 		cut.left.Store(never64)
 		x := openErasing(t, disk.Inject(mem, cut.rule))
 		appendAll(t, x.l, x.w, keyed("a", "1", 1), keyed("a", "", 1))
-		ReplicaOf(x.l).SetFullISR(false) // or a round in the background may remove it first
+		x.l.SetReplicatedEnd(0) // or a round in the background may remove it first
 		x.fill()
 		must(t, x.compact())
 		x.fill()
 		cut.left.Store(n)
-		ReplicaOf(x.l).SetFullISR(true)
+		x.l.SetReplicatedEnd(math.MaxInt64)
 		err := x.compact()
 		over = !cut.off.Swap(true)
 		_ = x.e.Close()
@@ -133,11 +148,11 @@ func TestErasedIsAssumedWhenLost(t *testing.T) {
 		must(t, errors.Join(x.e.Close(), lose(mem, older)))
 		for range 2 { // the assumption is stored, so it does not grow with the log
 			x = openErasing(t, mem)
-			cleaned := ReplicaOf(x.l).Cleaned() // first, because a round in the background raises it last
+			cleaned := x.l.Cleaned() // first, because a round in the background raises it last
 			if got := x.record(); got.Deletes != high || got.Compacted < cleaned {
 				t.Errorf("%s: %+v, want deletes below %d", name, got, high)
 			}
-			ReplicaOf(x.l).SetHighWatermark(high + 1)
+			x.l.SetHighWatermark(high + 1)
 			must(t, x.e.Close())
 		}
 	}
@@ -162,7 +177,7 @@ func TestExpiredProducerContinuesAfterARebuild(t *testing.T) {
 	must(t, x.compact())
 	must(t, errors.Join(x.e.Close(), mem.Remove("/d/t-0/"+logstate.SnapshotFile)))
 	x = openErasing(t, mem)
-	if r := ReplicaOf(x.l); len(x.l.Producers()) != 2 || r.HasSequence(1) || !r.HasSequence(2) {
+	if r := x.l; len(x.l.Producers()) != 2 || r.HasSequence(1) || !r.HasSequence(2) {
 		t.Errorf("producers %+v, %+v", x.l.Producers(), x.record())
 	}
 	appendAll(t, x.l, x.w, sequenced(1, 2, "next"))
@@ -185,7 +200,7 @@ func TestExpiredTransactionalProducerContinuesAfterARebuild(t *testing.T) {
 	}
 	mem := disk.NewMem()
 	x := openErasing(t, mem)
-	ReplicaOf(x.l).SetFullISR(false) // which keeps the markers
+	x.l.SetReplicatedEnd(0) // which keeps the markers
 	appendAll(t, x.l, x.w, transactional(0, 0, "kept"), commit(0), transactional(1, 0, "busy"), commit(1))
 	x.l.mu.Lock()
 	x.l.state.Producers.SetTime(time.Now().Add(time.Hour))
@@ -225,9 +240,9 @@ func TestStaleCopySurvivesAPowerCut(t *testing.T) {
 			x := openErasing(t, disk.Inject(mem, cut.rule))
 			old := keyed("a", "1", 1)
 			appendAll(t, x.l, x.w, old)
-			must(t, ReplicaOf(x.l).MarkStale(9))
+			must(t, x.l.MarkStale(9))
 			cut.left.Store(n)
-			_, err := x.e.SetAside("t-0")
+			_, err := x.e.RemoveLog("t-0", replaceStale)
 			over = !cut.off.Swap(true)
 			_ = x.e.Close()
 			mem = mem.Crash(rand.New(rand.NewPCG(uint64(n), seed)), 0.5)
@@ -246,27 +261,27 @@ func TestStaleCopyLastsUntilItIsReplaced(t *testing.T) {
 		finish func(x *erasing)
 		copies int
 	}{
-		"the new copy catches up": {func(x *erasing) { x.fill(); ReplicaOf(x.l).ConfirmComplete() }, 1},
+		"the new copy catches up": {func(x *erasing) { x.fill(); x.l.ConfirmComplete() }, 1},
 		"it is verified after a restart": {func(x *erasing) {
 			x.fill()
-			ReplicaOf(x.l).ConfirmComplete()
+			x.l.ConfirmComplete()
 			x.restart()
-			ReplicaOf(x.l).ConfirmComplete()
-			ReplicaOf(x.l).ConfirmVerified()
+			x.l.ConfirmComplete()
+			x.deletePending()
 		}, 0},
-		"it is verified after an unclean election": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete(); ReplicaOf(x.l).ConfirmVerified() }, 1},
+		"it is verified after an unclean election": {func(x *erasing) { x.l.ConfirmComplete(); x.deletePending() }, 1},
 		"it catches up, and becomes stale before it is verified": {func(x *erasing) {
 			x.fill()
-			ReplicaOf(x.l).ConfirmComplete()
+			x.l.ConfirmComplete()
 			must(t, x.startOver(9))
-			ReplicaOf(x.l).ConfirmComplete()
+			x.l.ConfirmComplete()
 		}, 2},
 		"the replica is deleted":    {func(x *erasing) { must(t, x.e.Drop("t-0")) }, 0},
-		"it is elected while short": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete() }, 1},
+		"it is elected while short": {func(x *erasing) { x.l.ConfirmComplete() }, 1},
 		"it is elected beyond the tombstones, but below what replaced older values": {func(x *erasing) {
-			must(t, ReplicaOf(x.l).Inherit(ErasedOffsets{Compacted: 9, Deletes: 4}, ErasedSource{Epoch: 1}))
+			must(t, x.l.Inherit(ErasedOffsets{Compacted: 9, Deletes: 4}, ErasedSource{Epoch: 1}))
 			x.fill()
-			ReplicaOf(x.l).ConfirmComplete()
+			x.l.ConfirmComplete()
 		}, 1},
 	} {
 		mem := disk.NewMem()
@@ -308,14 +323,14 @@ func TestStaleLogWaitsForRoom(t *testing.T) {
 	x.fill()
 	other := mustLog(t, x.e, "u-0", LogOptions{Observer: w})
 	appendAll(t, other, w, keyed("a", strings.Repeat("x", 2000), 1))
-	must(t, ReplicaOf(other).MarkStale(9))
+	must(t, other.MarkStale(9))
 	size := x.l.SizeBytes()
 	must(t, x.startOver(4))
 	setAsideOther := func() error {
 		mustLog(t, x.e, "u-0", LogOptions{})
 		d.free.Store(x.e.o.ReserveBytes + size + 1000)
 		defer d.free.Store(1 << 40)
-		_, err := x.e.SetAside("u-0")
+		_, err := x.e.RemoveLog("u-0", replaceStale)
 		return err
 	}
 	x.restart()
@@ -338,14 +353,14 @@ func TestStaleCopyDeletionSurvivesAPowerCut(t *testing.T) {
 		x.fill()
 		whole := copiesAside(mem)
 		cut.left.Store(n)
-		ReplicaOf(x.l).ConfirmVerified()
+		x.deletePending()
 		x.awaitDeletions()
 		over = !cut.off.Swap(true)
 		_ = x.e.Close()
 		mem = mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)
 		x = openErasing(t, mem)
 		x.awaitDeletions()
-		got, listed := copiesAside(mem), len(x.e.StaleCopies()) > 0
+		got, listed := copiesAside(mem), len(x.e.copies.Pending("t-0")) > 0
 		if listed && (over || !slices.Equal(got, whole)) || !listed && len(got) > 0 && got[0] > 0 {
 			t.Errorf("power cut at operation %d: the copy is listed: %t; bytes set aside: %v", n, listed, got)
 		}
@@ -367,7 +382,7 @@ func TestStaleCopyIsDeletedInSteps(t *testing.T) {
 	}
 	must(t, x.startOver(1))
 	x.fill()
-	ReplicaOf(x.l).ConfirmVerified()
+	x.deletePending()
 	if x.awaitDeletions(); steps.Load() == 0 || len(copiesAside(x.e.o.FS)) > 0 {
 		t.Errorf("%d steps; bytes set aside: %v", steps.Load(), copiesAside(x.e.o.FS))
 	}
@@ -379,8 +394,13 @@ func TestDivergedMark(t *testing.T) {
 		short  bool
 		copies int
 	}{
-		"it is in the ISR": {func(x *erasing) { ReplicaOf(x.l).ConfirmComplete() }, false, 0},
-		"it starts over":   {func(x *erasing) { _, err := x.e.SetAside("t-0"); must(t, err); x.open(); x.fill() }, true, 1},
+		"it is in the ISR": {func(x *erasing) { x.l.ConfirmComplete() }, false, 0},
+		"it starts over": {func(x *erasing) {
+			_, err := x.e.RemoveLog("t-0", Removal{Copy: KeptCopy, Replaced: true})
+			must(t, err)
+			x.open()
+			x.fill()
+		}, true, 1},
 	} {
 		mem := disk.NewMem()
 		x := openErasing(t, mem)
@@ -389,15 +409,15 @@ func TestDivergedMark(t *testing.T) {
 		e := mustOpen(t, crashOptions(mem))
 		must(t, e.MarkDiverged("t-0"))
 		mem = mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)
-		if x = openErasing(t, mem); !ReplicaOf(x.l).Diverged() || x.record().Short(x.l.EndOffset()) {
+		if x = openErasing(t, mem); !x.l.Diverged() || x.record().Short(x.l.EndOffset()) {
 			t.Fatalf("%s: after a power cut, the mark is lost or the log is short: %+v", name, x.record())
 		}
 		c.finish(x)
-		if x.restart(); ReplicaOf(x.l).Diverged() || x.record().Short(x.l.EndOffset()) != c.short {
-			t.Errorf("%s: diverged: %t, %+v", name, ReplicaOf(x.l).Diverged(), x.record())
+		if x.restart(); x.l.Diverged() || x.record().Short(x.l.EndOffset()) != c.short {
+			t.Errorf("%s: diverged: %t, %+v", name, x.l.Diverged(), x.record())
 		}
-		ReplicaOf(x.l).ConfirmComplete()
-		ReplicaOf(x.l).ConfirmVerified()
+		x.l.ConfirmComplete()
+		x.deletePending()
 		if x.awaitDeletions(); len(copiesAside(mem)) != c.copies {
 			t.Errorf("%s: bytes set aside: %v", name, copiesAside(mem))
 		}
@@ -413,7 +433,7 @@ func TestInitialSyncSurvivesAPowerCut(t *testing.T) {
 		e := mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
 		l := mustLog(t, e, "t-0", LogOptions{Compact: true, Observer: newWatcher()})
 		cut.left.Store(n)
-		err := ReplicaOf(l).BeginInitialSync(5)
+		err := l.BeginInitialSync(5)
 		if err == nil {
 			err = received(3)(e, l)
 		}
@@ -421,8 +441,8 @@ func TestInitialSyncSurvivesAPowerCut(t *testing.T) {
 		_ = e.Close()
 		e = mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)))
 		l = mustLog(t, e, "t-0", LogOptions{Compact: true})
-		syncing, sameEpoch := ReplicaOf(l).InitialSync(5)
-		if _, other := ReplicaOf(l).InitialSync(6); other || l.EndOffset() > 0 && !(syncing && sameEpoch) ||
+		syncing, sameEpoch := l.InitialSync(5)
+		if _, other := l.InitialSync(6); other || l.EndOffset() > 0 && !(syncing && sameEpoch) ||
 			err == nil && l.EndOffset() != 5 {
 			t.Errorf("power cut at operation %d (%v): it ends at %d; in initial sync: %t, with that leader: %t, with the next one: %t",
 				n, err, l.EndOffset(), syncing, sameEpoch, other)
@@ -442,13 +462,13 @@ func TestInitialSyncLastsUntilComplete(t *testing.T) {
 		return nil
 	}), "/d"))
 	first := mustLog(t, e, "t-1", LogOptions{Compact: true, Observer: newWatcher()})
-	must(t, ReplicaOf(first).BeginInitialSync(5))
+	must(t, first.BeginInitialSync(5))
 	said := e.Stats().Checkpoints
 	must(t, received(3)(e, first))
 	if n := e.Stats().Checkpoints - said; n > 0 {
 		t.Errorf("an offset gap took %d more checkpoints", n)
 	}
-	r := ReplicaOf(mustLog(t, e, "t-0", LogOptions{Compact: true, Observer: newWatcher()}))
+	r := mustLog(t, e, "t-0", LogOptions{Compact: true, Observer: newWatcher()})
 	full.Store(true)
 	if err := r.BeginInitialSync(5); !errors.Is(err, ErrFull) || !r.NeedsInitialSync(5) {
 		t.Errorf("without space for a checkpoint: %v; NeedsInitialSync: %t", err, r.NeedsInitialSync(5))
@@ -458,10 +478,10 @@ func TestInitialSyncLastsUntilComplete(t *testing.T) {
 	if r.NeedsInitialSync(5) || !r.NeedsInitialSync(6) {
 		t.Errorf("NeedsInitialSync with the same leader: %t, with the next one: %t", r.NeedsInitialSync(5), r.NeedsInitialSync(6))
 	}
-	must(t, received(3)(e, r.log.l))
+	must(t, received(3)(e, r))
 	r.CompleteInitialSync()
 	must(t, e.Close())
-	if half, _ := ReplicaOf(mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})).InitialSync(5); half {
+	if half, _ := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{}).InitialSync(5); half {
 		t.Error("still in initial sync after CompleteInitialSync")
 	}
 }

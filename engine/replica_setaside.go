@@ -10,7 +10,6 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/setaside"
@@ -26,8 +25,10 @@ import (
 // Package internal/setaside then tracks the copy, and decides when it may be deleted. The end of this file passes the
 // broker's calls on to that package, and deletes the files of the copies that it returns.
 
-// RemoveLog implements enginectl.Engine.
-func (e engineControl) RemoveLog(name string, how enginectl.Removal) (dir string, err error) {
+// RemoveLog is Drop, but leaves the log's earlier copies alone. Unless the Removal says NoCopy, it moves the files to
+// set-aside/, and returns their directory. After a crash they are either there or still the log's. Errors: those of Drop,
+// ErrNoRoomForCopy.
+func (e *Engine) RemoveLog(name string, how Removal) (dir string, err error) {
 	l, _, exists := e.catalog.named(name)
 	if !exists {
 		return "", fmt.Errorf("remove %s: %w", name, ErrNoLog)
@@ -38,12 +39,12 @@ func (e engineControl) RemoveLog(name string, how enginectl.Removal) (dir string
 	if !how.Replaced {
 		e.reservations.Release(name)
 	}
-	if how.Copy == enginectl.NoCopy {
+	if how.Copy == NoCopy {
 		return "", e.drop(name, "")
 	}
 
 	// The copy is described first, because the log's state is gone after the drop.
-	c := setaside.Entry{Copy: enginectl.Copy{Log: name, State: how.Copy, Replaced: how.Replaced, Committed: e.KnownCommitted(name)}}
+	c := setaside.Entry{Copy: Copy{Log: name, State: how.Copy, Replaced: how.Replaced, Committed: e.KnownCommitted(name)}}
 	size := e.logSize(name)
 	if how.Replaced {
 		if err := e.ReserveCopy(name); err != nil {
@@ -80,11 +81,11 @@ func requiredOfReplacement(l *Log) batch.Offset {
 	switch {
 	case l == nil:
 		return 0
-	case replicaOf(l).Diverged():
+	case l.Diverged():
 		// The replacement may have other records at the same offsets, so no end offset shows that it has this log's.
 		return math.MaxInt64
 	}
-	record, _ := replicaOf(l).Erased()
+	record, _ := l.Erased()
 	return record.Required
 }
 
@@ -111,11 +112,13 @@ func (e *Engine) moveAside(k logdir.Keep) (kept string, err error) {
 	return kept, e.drop(k.Log, kept)
 }
 
-// KnownCommitted implements enginectl.Engine.
-func (e engineControl) KnownCommitted(name string) enginectl.Prefix {
+// KnownCommitted returns the records that a replicated log knows to be committed: those below its high watermark, or below
+// where its leader had compacted. A log that is not open has only its checkpointed high watermark. The epochs of a log with
+// the mark of MarkDiverged identify nothing, so no other log has its Prefix.
+func (e *Engine) KnownCommitted(name string) Prefix {
 	l, id, exists := e.catalog.named(name)
 	if !exists {
-		return enginectl.Prefix{}
+		return Prefix{}
 	}
 
 	// A log that is not open has only its checkpointed high watermark, and all its records above that are unconfirmed.
@@ -127,22 +130,22 @@ func (e engineControl) KnownCommitted(name string) enginectl.Prefix {
 		diverged = marked || err != nil
 	} else {
 		// Only committed records are compacted (erased.X3), so that offset counts even above the high watermark.
-		record, _ := replicaOf(l).Erased()
+		record, _ := l.Erased()
 		l.mu.Lock()
 		committed, _ = watermark.Of(id, max(l.replica.ceiling(&l.core), min(record.Compacted, l.core.Flushed)), &l.state.Epochs)
 		unconfirmed, _ = watermark.Of(id, l.replica.unconfirmed, &l.state.Epochs)
 		l.mu.Unlock()
-		diverged = replicaOf(l).Diverged()
+		diverged = l.Diverged()
 	}
 
 	// The epochs of a diverged log do not identify its records, so it gets a prefix that no other log has.
 	if diverged {
-		return enginectl.Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
+		return Prefix{End: math.MaxInt64, Epoch: math.MaxInt32}
 	}
 	if unconfirmed.High <= committed.High {
 		unconfirmed = watermark.Entry{}
 	}
-	return enginectl.Prefix{End: committed.High, Epoch: committed.Epoch, Unconfirmed: unconfirmed.High, LastEpoch: unconfirmed.Epoch}
+	return Prefix{End: committed.High, Epoch: committed.Epoch, Unconfirmed: unconfirmed.High, LastEpoch: unconfirmed.Epoch}
 }
 
 // named finds a log. l is nil unless it is open.
@@ -163,8 +166,10 @@ func (c *catalog) recoveredEnd(id uint64) batch.Offset {
 	return 0
 }
 
-// ReserveCopy implements enginectl.Engine.
-func (e engineControl) ReserveCopy(name string) error {
+// ReserveCopy reserves the disk space for a log's replacement beside the log, and beside what other replacements have yet to
+// receive. RemoveLog does the same, so this is for a caller that must know before it gives up something else. The reservation
+// lapses after a minute, unless the log is removed. Errors: ErrNoRoomForCopy.
+func (e *Engine) ReserveCopy(name string) error {
 	now := time.Now()
 	request := e.reservations.Request(name, e.logSize(name), now)
 
@@ -195,8 +200,9 @@ func (e *Engine) logSize(name string) int64 {
 	return setaside.SegmentBytes(logdir.In(e.o.FS, e.o.Dir, name))
 }
 
-// CopyLog implements enginectl.Engine.
-func (e engineControl) CopyLog(name string, state enginectl.CopyState) (string, error) {
+// CopyLog durably copies the segments of an open log to set-aside/, for a caller that is going to empty the log and cannot close
+// it. A crash leaves the whole copy or none. Errors: ErrNoLog, ErrNoRoomForCopy, those of Log.Truncate.
+func (e *Engine) CopyLog(name string, state CopyState) (string, error) {
 	l, _, _ := e.catalog.named(name)
 	if l == nil {
 		return "", fmt.Errorf("copy %s: %w", name, ErrNoLog)
@@ -216,7 +222,7 @@ func (e engineControl) CopyLog(name string, state enginectl.CopyState) (string, 
 	}
 
 	dir := logdir.In(e.o.FS, e.copies.Path(), logdir.SetAsideName(name, time.Now()))
-	c := setaside.Entry{Copy: enginectl.Copy{Log: name, Dir: dir.Path, State: state, Since: logdir.SetAsideTime(dir.Path)}}
+	c := setaside.Entry{Copy: Copy{Log: name, Dir: dir.Path, State: state, Since: logdir.SetAsideTime(dir.Path)}}
 	if err := a.copyAll(dir, c.Keep()); err != nil {
 		_ = dir.Delete() // Whatever cannot be deleted only takes space.
 		return "", e.vol.Classify(err)
@@ -232,7 +238,7 @@ func (a exclusiveLock) copyAll(to logdir.Dir, k logdir.Keep) error {
 	if err := to.FS.MkdirAll(to.Path); err != nil {
 		return err
 	}
-	if err := to.Keep(logdir.Keep{State: uint8(enginectl.NoCopy)}); err != nil {
+	if err := to.Keep(logdir.Keep{State: uint8(NoCopy)}); err != nil {
 		return err
 	}
 	// A truncation without a position removes everything.
@@ -242,8 +248,10 @@ func (a exclusiveLock) copyAll(to logdir.Dir, k logdir.Keep) error {
 	return to.Keep(k)
 }
 
-// MarkUnconfirmed implements enginectl.Engine.
-func (e engineControl) MarkUnconfirmed() {
+// MarkUnconfirmed treats the records that the replicated logs have now like those that a log has when it is opened: a replica
+// may know less about them than the producers do, and its next leader may run on a disk that has lost them. Until the high
+// watermark passes them, Log.Truncate and Log.Restart keep a copy of them, and Prefix names them.
+func (e *Engine) MarkUnconfirmed() {
 	for _, l := range e.catalog.open() {
 		l.mu.Lock()
 		if l.replica.replicated {
@@ -278,8 +286,8 @@ func (a exclusiveLock) keepUnconfirmed(from batch.Offset) error {
 
 	// The copy may use the ballast, because a replica on a full disk can free space only by following its leader.
 	dir := logdir.In(e.o.FS, e.copies.Path(), logdir.SetAsideName(l.name+logdir.TruncatedSuffix, time.Now()))
-	kept := setaside.Entry{Copy: enginectl.Copy{Log: l.name, Dir: dir.Path, State: enginectl.UnconfirmedCopy,
-		Committed: enginectl.Prefix{Epoch: epoch}, Since: logdir.SetAsideTime(dir.Path)}}
+	kept := setaside.Entry{Copy: Copy{Log: l.name, Dir: dir.Path, State: UnconfirmedCopy,
+		Committed: Prefix{Epoch: epoch}, Since: logdir.SetAsideTime(dir.Path)}}
 	var unreadable int64
 	err := e.vol.WithBallast(func() (err error) {
 		unreadable, err = c.copyRemoved(dir)
@@ -306,7 +314,7 @@ func (a exclusiveLock) keepUnconfirmed(from batch.Offset) error {
 func (l *Log) epochBefore(end batch.Offset) batch.Epoch {
 	before := l.state.Epochs.Before(end)
 	if len(before) == 0 {
-		return enginectl.UnknownEpoch
+		return UnknownEpoch
 	}
 	return before[len(before)-1].Epoch
 }
@@ -338,36 +346,41 @@ func (c *truncation) copyRemoved(to logdir.Dir) (unreadable int64, err error) {
 	return unreadable, cmp.Or(to.Sync(), e.o.FS.SyncDir(e.copies.Path()), e.syncDataDir())
 }
 
-// Copies implements enginectl.Engine.
-func (e engineControl) Copies() (all []enginectl.Copy) {
+// Copies lists set-aside/, with the copies of a log from the oldest to the newest. It does no I/O, and notices within
+// Options.WatermarkInterval that an operator has deleted one.
+func (e *Engine) Copies() (all []Copy) {
 	for _, c := range e.copies.All() {
 		all = append(all, c.Copy)
 	}
 	return all
 }
 
-// CopyContents implements enginectl.Engine.
-func (e engineControl) CopyContents(dir string) (enginectl.Contents, error) {
+// CopyContents reads the batch headers of a copy. The engine remembers the result. Errors: fs.ErrNotExist, I/O errors.
+func (e *Engine) CopyContents(dir string) (Contents, error) {
 	return e.copies.Contents(dir)
 }
 
-// CopyExtent implements enginectl.Engine.
-func (e engineControl) CopyExtent(dir string) (start batch.Offset, all enginectl.Prefix, err error) {
+// CopyExtent returns the first offset in the segments of a Copy, and identifies all its records, committed or not. Errors:
+// ErrCorrupt, I/O errors.
+func (e *Engine) CopyExtent(dir string) (start batch.Offset, all Prefix, err error) {
 	return setaside.Extent(logdir.Dir{FS: e.o.FS, Path: dir})
 }
 
-// ScanCopy implements enginectl.Engine.
-func (e engineControl) ScanCopy(dir string, from, end batch.Offset, f func(batch.Batch) error) error {
+// ScanCopy calls f with each batch of a Copy that has offsets in [from, end), after it has checked the CRC. Errors: those of f,
+// ErrCorrupt, I/O errors.
+func (e *Engine) ScanCopy(dir string, from, end batch.Offset, f func(batch.Batch) error) error {
 	return setaside.Scan(logdir.Dir{FS: e.o.FS, Path: dir}, from, end, f)
 }
 
-// ResolveCopy implements enginectl.Engine.
-func (e engineControl) ResolveCopy(dir string, to enginectl.CopyState) {
+// ResolveCopy changes the state of an Unresolved copy, and does nothing to any other. NoCopy deletes it, in the background and
+// under the pacer. If the change cannot be stored, the copy is pending again after a restart.
+func (e *Engine) ResolveCopy(dir string, to CopyState) {
 	e.sweepCopies(e.copies.Resolve(dir, to)...)
 }
 
-// DeleteCopy implements enginectl.Engine.
-func (e engineControl) DeleteCopy(dir string) error {
+// DeleteCopy deletes a copy in any state, on an operator's request. It returns once that decision is durable, and frees the
+// space in the background. Errors: fs.ErrNotExist, a file in the directory that the engine has not written, I/O errors.
+func (e *Engine) DeleteCopy(dir string) error {
 	obsolete, err := e.copies.Delete(dir)
 	if err != nil {
 		return err

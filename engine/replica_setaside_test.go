@@ -16,7 +16,6 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -26,39 +25,39 @@ func halfCommitted(t *testing.T, e *Engine, name string, bytes int) {
 	w := newWatcher()
 	l := mustLog(t, e, name, LogOptions{Observer: w, Replicated: true})
 	appendAll(t, l, w, keyed("a", strings.Repeat("x", bytes), 1), keyed("b", "1", 1))
-	ReplicaOf(l).SetHighWatermark(1)
+	l.SetHighWatermark(1)
 }
 
 func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 	for name, x := range map[string]struct {
 		prepare func(*Engine) *Engine
-		want    enginectl.Prefix
+		want    Prefix
 	}{
-		"open":     {func(e *Engine) *Engine { return e }, enginectl.Prefix{End: 1}},
-		"not open": {func(e *Engine) *Engine { must(t, e.Close()); return mustOpen(t, crashOptions(e.o.FS)) }, enginectl.Prefix{End: 1, Unconfirmed: 2, LastEpoch: 3}},
+		"open":     {func(e *Engine) *Engine { return e }, Prefix{End: 1}},
+		"not open": {func(e *Engine) *Engine { must(t, e.Close()); return mustOpen(t, crashOptions(e.o.FS)) }, Prefix{End: 1, Unconfirmed: 2, LastEpoch: 3}},
 		"opened again": {func(e *Engine) *Engine {
 			must(t, e.Close())
 			e = mustOpen(t, crashOptions(e.o.FS))
 			mustLog(t, e, "t-0", LogOptions{Replicated: true})
 			return e
-		}, enginectl.Prefix{End: 1, Unconfirmed: 2, LastEpoch: 3}},
+		}, Prefix{End: 1, Unconfirmed: 2, LastEpoch: 3}},
 		"diverged": {func(e *Engine) *Engine {
 			must(t, e.Close())
 			e = mustOpen(t, crashOptions(e.o.FS))
 			must(t, e.MarkDiverged("t-0"))
 			return e
-		}, enginectl.Prefix{End: math.MaxInt64}},
+		}, Prefix{End: math.MaxInt64}},
 	} {
 		mem := disk.NewMem()
 		e := mustOpen(t, crashOptions(mem))
 		halfCommitted(t, e, "t-0", 1000)
 		e = x.prepare(e)
-		dir, err := e.Control().RemoveLog("t-0", enginectl.Removal{Copy: enginectl.PendingCopy})
+		dir, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy})
 		must(t, err)
-		for _, state := range []enginectl.CopyState{enginectl.PendingCopy, enginectl.LastCopy} {
-			e.Control().ResolveCopy(dir, state)
+		for _, state := range []CopyState{PendingCopy, LastCopy} {
+			e.ResolveCopy(dir, state)
 			after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)))
-			all := after.Control().Copies()
+			all := after.Copies()
 			if len(all) != 1 || all[0].Log != "t-0" || all[0].State != state || all[0].Committed.End != x.want.End ||
 				all[0].Committed.Unconfirmed != x.want.Unconfirmed || all[0].Committed.LastEpoch != x.want.LastEpoch ||
 				after.Stats().SetAsideBytes < 1000 {
@@ -66,14 +65,14 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 			}
 			e, mem = after, after.o.FS.(*disk.Mem)
 		}
-		e.Control().ResolveCopy(dir, enginectl.NoCopy)
+		e.ResolveCopy(dir, NoCopy)
 		if err := e.Drop("t-0"); !errors.Is(err, ErrNoLog) || e.Stats().LastCopies != 1 {
 			t.Errorf("%s: the last copy is deleted: %v", name, err)
 		}
 		must(t, logdir.Dir{FS: mem, Path: dir}.Delete())
 		e.forgetDeletedCopies()
-		if len(e.Control().Copies()) > 0 {
-			t.Errorf("%s: after the operator has deleted it: %+v", name, e.Control().Copies())
+		if len(e.Copies()) > 0 {
+			t.Errorf("%s: after the operator has deleted it: %+v", name, e.Copies())
 		}
 	}
 }
@@ -81,7 +80,7 @@ func TestCopyKnowsItsCommittedRecords(t *testing.T) {
 // Reservations and replacements of every kind share the free space.
 func TestReplacementsShareFreeSpace(t *testing.T) {
 	const size = 10_000
-	for _, state := range []enginectl.CopyState{enginectl.PendingCopy, enginectl.KeptCopy} {
+	for _, state := range []CopyState{PendingCopy, KeptCopy} {
 		d := &limitedDisk{FS: disk.NewMem()}
 		d.free.Store(1 << 40)
 		e := mustOpen(t, crashOptions(d))
@@ -95,19 +94,19 @@ func TestReplacementsShareFreeSpace(t *testing.T) {
 			}
 		}
 		remove := func(name string, replaced bool) error {
-			_, err := e.Control().RemoveLog(name, enginectl.Removal{Copy: state, Replaced: replaced})
+			_, err := e.RemoveLog(name, Removal{Copy: state, Replaced: replaced})
 			return err
 		}
 		d.free.Store(e.o.ReserveBytes + 5*size/2)
-		want("the first reservation", nil, e.Control().ReserveCopy("t-0"))
-		want("its repetition", nil, e.Control().ReserveCopy("t-0"))
+		want("the first reservation", nil, e.ReserveCopy("t-0"))
+		want("its repetition", nil, e.ReserveCopy("t-0"))
 		want("the second copy", nil, remove("t-1", true))
-		want("a third reservation", ErrNoRoomForCopy, e.Control().ReserveCopy("t-2"))
+		want("a third reservation", ErrNoRoomForCopy, e.ReserveCopy("t-2"))
 		want("a third copy", ErrNoRoomForCopy, remove("t-2", true))
 		want("the reserved copy", nil, remove("t-0", true))
 		want("a log that is not replaced", nil, remove("t-3", false))
 		d.free.Store(1 << 40)
-		ReplicaOf(mustLog(t, e, "t-1", LogOptions{})).ConfirmComplete()
+		mustLog(t, e, "t-1", LogOptions{}).ConfirmComplete()
 		d.free.Store(e.o.ReserveBytes + 5*size/2)
 		want("after a replacement is complete", nil, remove("t-2", true))
 	}
@@ -137,7 +136,7 @@ func TestRemoveLogWithoutPermissionOrSpace(t *testing.T) {
 	e := mustOpen(t, o)
 	halfCommitted(t, e, "t-0", 1000)
 	d.foreign.Store(true)
-	if _, err := e.Control().RemoveLog("t-0", enginectl.Removal{Copy: enginectl.PendingCopy}); err == nil || e.Err() != nil || e.Control().KnownCommitted("t-0").End != 1 {
+	if _, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy}); err == nil || e.Err() != nil || e.KnownCommitted("t-0").End != 1 {
 		t.Fatalf("with another user's set-aside/: %v; the engine: %v", err, e.Err())
 	}
 	d.foreign.Store(false)
@@ -146,7 +145,7 @@ func TestRemoveLogWithoutPermissionOrSpace(t *testing.T) {
 	must(t, err)
 	free, _ := mem.Free("")
 	must(t, rest.Allocate(free))
-	if _, err := e.Control().RemoveLog("t-0", enginectl.Removal{Copy: enginectl.PendingCopy}); err != nil || len(e.Control().Copies()) != 1 {
+	if _, err := e.RemoveLog("t-0", Removal{Copy: PendingCopy}); err != nil || len(e.Copies()) != 1 {
 		t.Errorf("on a full disk: %v", err)
 	}
 }
@@ -159,7 +158,7 @@ func restartedReplica(t *testing.T, o Options) (*Engine, *Log, *watcher) {
 	for i := range 6 {
 		appendAll(t, l, w, keyed(fmt.Sprint("key", i), strings.Repeat("x", 1000), 1))
 	}
-	ReplicaOf(l).SetHighWatermark(2)
+	l.SetHighWatermark(2)
 	must(t, e.Close())
 	e = mustOpen(t, o)
 	return e, mustLog(t, e, "t-0", options), w
@@ -167,7 +166,7 @@ func restartedReplica(t *testing.T, o Options) (*Engine, *Log, *watcher) {
 
 // keptOffsets returns the offsets of the intact batches in set-aside/.
 func keptOffsets(t *testing.T, e *Engine) (all []batch.Offset) {
-	for _, c := range e.Control().Copies() {
+	for _, c := range e.Copies() {
 		dir := logdir.Dir{FS: e.o.FS, Path: c.Dir}
 		bases, err := dir.Segments()
 		must(t, err)
@@ -178,7 +177,7 @@ func keptOffsets(t *testing.T, e *Engine) (all []batch.Offset) {
 				b, err := batch.First(rest)
 				must(t, err)
 				must(t, b.Check())
-				if !bytes.Contains(b, fmt.Append(nil, "key", b.BaseOffset())) || c.State != enginectl.UnconfirmedCopy {
+				if !bytes.Contains(b, fmt.Append(nil, "key", b.BaseOffset())) || c.State != UnconfirmedCopy {
 					t.Errorf("offset %d of %+v is not the original record", b.BaseOffset(), c)
 				}
 				all, rest = append(all, b.BaseOffset()), rest[len(b):]
@@ -207,7 +206,7 @@ func TestTruncationKeepsUnconfirmedRecords(t *testing.T) {
 		for _, to := range x.to {
 			appendAll(t, l, w, keyed(fmt.Sprint("key", l.EndOffset()), "x", 1))
 			if to == mark {
-				e.Control().MarkUnconfirmed()
+				e.MarkUnconfirmed()
 			} else {
 				must(t, l.Truncate(to))
 			}
@@ -223,7 +222,7 @@ func TestTruncationKeepsUnconfirmedRecords(t *testing.T) {
 func TestRestartKeepsUnconfirmedRecords(t *testing.T) {
 	for at, want := range map[batch.Offset]string{1: "[]", 2: "[2 3 4 5]", 5: "[5]", 6: "[]", 9: "[]"} {
 		e, l, _ := restartedReplica(t, crashOptions(disk.NewMem()))
-		must(t, ReplicaOf(l).Restart(at))
+		must(t, l.Restart(at))
 		if got := fmt.Sprint(keptOffsets(t, e)); got != want {
 			t.Errorf("after a restart at %d, set-aside/ has offsets %s, want %s", at, got, want)
 		}
@@ -256,30 +255,30 @@ func TestTruncatedCopyIsDescribedAndDeleted(t *testing.T) {
 	mem := disk.NewMem()
 	e, l, _ := restartedReplica(t, crashOptions(mem))
 	must(t, l.Truncate(3))
-	restart := func() []enginectl.Copy {
+	restart := func() []Copy {
 		mem = mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)
 		e = mustOpen(t, crashOptions(mem))
-		return e.Control().Copies()
+		return e.Copies()
 	}
 	c := restart()[0]
-	if c.Log != "t-0" || c.Committed.Epoch == enginectl.UnknownEpoch {
+	if c.Log != "t-0" || c.Committed.Epoch == UnknownEpoch {
 		t.Errorf("after a restart: %+v", c)
 	}
 	must(t, mem.Remove(c.Dir+"/"+logdir.KeepFile))
 	must(t, mem.SyncDir(c.Dir))
-	if c = restart()[0]; c.Log != "t-0" || c.State != enginectl.UnconfirmedCopy || c.Committed.Epoch != enginectl.UnknownEpoch {
+	if c = restart()[0]; c.Log != "t-0" || c.State != UnconfirmedCopy || c.Committed.Epoch != UnknownEpoch {
 		t.Errorf("without a state file: %+v", c)
 	}
-	if sum, err := e.Control().CopyContents(c.Dir); err != nil || sum.Start != 3 || sum.End != 6 || sum.Records != 3 || sum.Corrupt {
+	if sum, err := e.CopyContents(c.Dir); err != nil || sum.Start != 3 || sum.End != 6 || sum.Records != 3 || sum.Corrupt {
 		t.Errorf("contents: %+v, %v", sum, err)
 	}
 	must(t, disk.ReplaceFile(mem, c.Dir+"/notes.txt", nil))
 	must(t, mem.SyncDir(c.Dir))
-	if c = restart()[0]; c.State != enginectl.KeptCopy || e.Control().DeleteCopy(c.Dir) == nil {
+	if c = restart()[0]; c.State != KeptCopy || e.DeleteCopy(c.Dir) == nil {
 		t.Errorf("a directory with an operator's file is not protected: %+v", c)
 	}
 	must(t, mem.Remove(c.Dir+"/notes.txt"))
-	must(t, e.Control().DeleteCopy(c.Dir))
+	must(t, e.DeleteCopy(c.Dir))
 	if left := restart(); len(left) > 0 {
 		t.Errorf("after the deletion and a power cut: %+v", left)
 	}
@@ -290,8 +289,8 @@ func checkRecoveredCopy(t *testing.T, fs disk.FS) {
 	for _, known := range []bool{true, false} {
 		e, _ := restart(t, fs)
 		mustLog(t, e, "t-0", LogOptions{Replicated: true})
-		all := e.Control().Copies()
-		if len(all) != 1 || all[0].State != enginectl.UnconfirmedCopy || (all[0].Committed.Epoch != enginectl.UnknownEpoch) != known {
+		all := e.Copies()
+		if len(all) != 1 || all[0].State != UnconfirmedCopy || (all[0].Committed.Epoch != UnknownEpoch) != known {
 			t.Errorf("the copies are %+v; the epoch should be known: %v", all, known)
 		}
 		must(t, e.Close())
@@ -308,25 +307,25 @@ func TestCopyLogCutAnywhere(t *testing.T) {
 		l, batches := numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: 3000})
 		end := l.EndOffset()
 		cut.left.Store(n)
-		_, err := e.Control().CopyLog("t-0", enginectl.TieredCopy)
+		_, err := e.CopyLog("t-0", TieredCopy)
 		copied = err == nil
 		after := mustOpen(t, crashOptions(mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)))
 		_ = e.Close()
-		copies := slices.DeleteFunc(after.Control().Copies(), func(c enginectl.Copy) bool { return !c.State.Unresolved() })
+		copies := slices.DeleteFunc(after.Copies(), func(c Copy) bool { return !c.State.Unresolved() })
 		if copied && len(copies) != 1 {
 			t.Fatalf("the copies are %+v", copies)
 		}
 		for _, c := range copies {
 			var read []byte
-			must(t, after.Control().ScanCopy(c.Dir, 1, 11, func(b batch.Batch) error { read = append(read, b...); return nil }))
+			must(t, after.ScanCopy(c.Dir, 1, 11, func(b batch.Batch) error { read = append(read, b...); return nil }))
 			if !bytes.Equal(read, slices.Concat(batches[1:11]...)) {
 				t.Errorf("cut at operation %d: the copy has other batches", n)
 			}
-			if start, all, err := after.Control().CopyExtent(c.Dir); err != nil || start != 0 || all.End != end {
+			if start, all, err := after.CopyExtent(c.Dir); err != nil || start != 0 || all.End != end {
 				t.Errorf("cut at operation %d: the copy has offsets [%d, %d), %v", n, start, all.End, err)
 			}
 			must(t, after.Drop("t-0"))
-			if left := after.Control().Copies(); len(left) > 0 {
+			if left := after.Copies(); len(left) > 0 {
 				t.Errorf("a dropped log leaves %+v", left)
 			}
 		}
@@ -390,7 +389,7 @@ type removal struct {
 
 var removals = []removal{
 	{"drop", false, func(e *Engine) error { return e.Drop("t-0") }},
-	{"set aside", true, func(e *Engine) error { _, err := e.SetAside("t-0"); return err }},
+	{"set aside", true, func(e *Engine) error { _, err := e.RemoveLog("t-0", Removal{Copy: KeptCopy}); return err }},
 }
 
 // check requires that t-0 is either whole, or gone with its name free and the files that must outlive it intact.

@@ -41,7 +41,7 @@ func bytesOf(l *Log, from batch.Offset) (all []byte, err error) {
 // copyLog replicates one log to another up to the flushed end, as brokers do. The leader's first batch may begin below
 // its start offset.
 func copyLog(from, to *Log) error {
-	r := ReplicaOf(to)
+	r := to
 	if start := from.StartOffset(); to.EndOffset() < start || to.EndOffset() > from.EndOffset() {
 		if err := r.Restart(start); err != nil {
 			return err
@@ -151,7 +151,7 @@ func TestManyOffsetsAreMissing(t *testing.T) {
 			l := mustLog(t, e, "t-0", LogOptions{Observer: w, Durability: d})
 			var want []string
 			for _, base := range []batch.Offset{5, 7, segment.MaxRelative, 5 * segment.MaxRelative, 5*segment.MaxRelative + 1, 1 << 60} {
-				if err := ReplicaOf(l).Receive(at(base, makeBatch("r", 1, 0)), nil); err != nil {
+				if err := l.Receive(at(base, makeBatch("r", 1, 0)), nil); err != nil {
 					t.Fatal(err)
 				}
 				want = append(want, fmt.Sprintf("%d=r-0", base))
@@ -160,7 +160,7 @@ func TestManyOffsetsAreMissing(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, base := range []batch.Offset{-1, 0, 6, 1 << 60, 1<<63 - 1} {
-				if err := ReplicaOf(l).Receive(at(base, makeBatch("r", 1, 0)), nil); !errors.Is(err, ErrOffsetOutOfRange) {
+				if err := l.Receive(at(base, makeBatch("r", 1, 0)), nil); !errors.Is(err, ErrOffsetOutOfRange) {
 					t.Errorf("a batch at %d: %v", base, err)
 				}
 			}
@@ -190,7 +190,7 @@ func TestRestart(t *testing.T) {
 				if err := l.Trim(31); err != nil {
 					t.Fatal(err)
 				}
-				if err := ReplicaOf(l).Restart(to); err != nil {
+				if err := l.Restart(to); err != nil {
 					t.Fatal(err)
 				}
 				if l.StartOffset() != to || l.EndOffset() != to || len(l.Producers()) > 0 {
@@ -235,7 +235,7 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 	w := newWatcher()
 	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, MinDirtyRatio: 0.01, Compact: true, Replicated: true}
 	l := mustLog(t, e, "t-0", lo)
-	r := ReplicaOf(l)
+	r := l
 	fill := func() {
 		for i := range 200 {
 			appendAll(t, l, w, keyed(fmt.Sprint("k", i%7), strings.Repeat("x", 100), int64(i)))
@@ -277,7 +277,7 @@ func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 	r.SetLeader(false)
 	r.SetHighWatermark(300)
 	tidy(100, 150)
-	if err := errors.Join(r.Trim(200), r.Trim(200), l.Trim(180)); err != nil {
+	if err := errors.Join(r.TrimAsync(200), r.TrimAsync(200), l.Trim(180)); err != nil {
 		t.Fatal(err)
 	}
 	hang.Until(func() bool { return l.StartOffset() >= 200 })
@@ -300,7 +300,7 @@ func TestTruncateUncommittedReadsLittle(t *testing.T) {
 		}
 	}
 	fill(3000)
-	ReplicaOf(l).SetHighWatermark(l.EndOffset())
+	l.SetHighWatermark(l.EndOffset())
 	fill(2000)
 	transaction := batch.Builder{ProducerID: 7, Sequenced: true, Transactional: true}
 	transaction.Add(time.UnixMilli(0), nil, []byte("forces the producer state to be rebuilt"))
@@ -409,7 +409,7 @@ func TestRetentionSparesARestartedLog(t *testing.T) {
 	}
 	late := l.segments.retention(e.vol.SteadyTime(), e.vol.Elapsed())
 	w.Reset(0)
-	if err := ReplicaOf(l).Restart(0); err != nil {
+	if err := l.Restart(0); err != nil {
 		t.Fatal(err)
 	}
 	appendAll(t, l, w, makeBatch("new", 3, 0))
@@ -446,7 +446,7 @@ func TestFollowersReadDuringTheFlush(t *testing.T) {
 			}), "/d"))
 			w := leaderWatcher{newWatcher(), make(chan batch.Offset, 2)}
 			l := mustLog(t, e, "t-0", LogOptions{Observer: w, Replicated: true})
-			r := ReplicaOf(l)
+			r := l
 			appendAll(t, l, w.watcher, makeBatch(strings.Repeat("a", c.size), 1, 0))
 			<-w.sendable
 
@@ -466,10 +466,10 @@ func TestFollowersReadDuringTheFlush(t *testing.T) {
 			if epoch, end, _ := l.EpochEnd(7); epoch != 3 || end != 1 {
 				t.Errorf("the flushed log ends in epoch %d at %d", epoch, end)
 			}
-			if epoch, end, _ := r.EpochEnd(7); epoch != 7 || end != 2 {
+			if epoch, end, _ := r.SendableEpochEnd(7); epoch != 7 || end != 2 {
 				t.Errorf("the sendable log ends in epoch %d at %d", epoch, end)
 			}
-			s, err := r.Read(1, 1)
+			s, err := r.ReadSendable(1, 1)
 			defer s.Release()
 
 			close(resume)

@@ -22,8 +22,9 @@ import (
 // This file checkpoints the high watermarks of replicated logs, in a file of their own (internal/watermark). The same file
 // lists the suspect logs: those that may have lost acknowledged records at their end, which only another replica can tell.
 
-// HighWatermark implements replicalog.Log.
-func (r replicaControl) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
+// HighWatermark is the last value given to SetHighWatermark. Before the first call it is the lower bound that was
+// checkpointed.
+func (l *Log) HighWatermark() batch.Offset { return batch.Offset(l.replica.high.Load()) }
 
 // watermarks checkpoints the high watermarks of replicated logs, periodically, before a compaction and at Close.
 type watermarks struct {
@@ -181,11 +182,15 @@ func (w *watermarks) suspectEntries() (entries []watermark.Entry) {
 	return entries
 }
 
-// Suspect implements replicalog.Log.
-func (r replicaControl) Suspect() bool { return r.l.e.watermarks.suspects.has(r.l.id) }
+// Suspect reports whether the log may have lost acknowledged records at its end, which only another replica can tell.
+// After a power cut, recovery cannot distinguish a torn last frame from an acknowledged one that was corrupted, and a log
+// that bypasses the commit log may have lost its newest records. A killed process causes neither doubt. A log is also
+// suspect if it ends below its checkpointed high watermark, or if frames of the commit log were lost. It stays so across
+// restarts, until ClearSuspect.
+func (l *Log) Suspect() bool { return l.e.watermarks.suspects.has(l.id) }
 
-// ClearSuspect implements replicalog.Log.
-func (r replicaControl) ClearSuspect() { r.l.e.watermarks.suspects.clear(r.l.id) }
+// ClearSuspect records that the log has all committed records, as a member of the ISR does.
+func (l *Log) ClearSuspect() { l.e.watermarks.suspects.clear(l.id) }
 
 // SuspectAll makes all logs suspect, because the data directory is known to be an old copy.
 func (e *Engine) SuspectAll() {

@@ -22,7 +22,7 @@ func committedLog(t *testing.T, e *Engine) *Log {
 	for at := batch.Offset(0); at < 6; at += 2 {
 		must(t, received(at)(e, l))
 	}
-	ReplicaOf(l).SetHighWatermark(4)
+	l.SetHighWatermark(4)
 	return l
 }
 
@@ -30,7 +30,7 @@ func committedLog(t *testing.T, e *Engine) *Log {
 func restoredHigh(t *testing.T, fs disk.FS) batch.Offset {
 	t.Helper()
 	e := mustOpen(t, smallOptions(fs, "/d"))
-	high := ReplicaOf(mustLog(t, e, "t-0", replicated())).HighWatermark()
+	high := mustLog(t, e, "t-0", replicated()).HighWatermark()
 	must(t, e.Close())
 	return high
 }
@@ -69,7 +69,7 @@ func TestCompactedRecordsCountAsCommitted(t *testing.T) {
 		}
 		must(t, l.writePending())
 		x.seal()
-		ReplicaOf(l).SetHighWatermark(records)
+		l.SetHighWatermark(records)
 		cut.left.Store(n)
 		// One swap checks and disarms the power cut, which background maintenance could otherwise trigger in between.
 		done = x.compact(&compaction{mapBytes: 1 << 14}) == nil && cut.left.Swap(never64) >= 0
@@ -82,7 +82,7 @@ func TestCompactedRecordsCountAsCommitted(t *testing.T) {
 		var left int
 		_, err := latestOf(l, &left)
 		must(t, err)
-		if high, removed := ReplicaOf(l).HighWatermark(), records-left; int(high) < removed || done && removed == 0 {
+		if high, removed := l.HighWatermark(), records-left; int(high) < removed || done && removed == 0 {
 			t.Errorf("power failure at operation %d: %d records are compacted away, and the high watermark is %d", n, removed, high)
 		}
 		_ = errors.Join(e.Close(), after.Close())
@@ -96,7 +96,7 @@ func TestACorruptWatermarkFileMakesLogsSuspect(t *testing.T) {
 	must(t, errors.Join(e.Close(), disk.ReplaceFile(mem, "/d/checkpoint.hwm", []byte("garbage"))))
 	for run := range 2 {
 		e := mustOpen(t, smallOptions(mem, "/d"))
-		if !ReplicaOf(mustLog(t, e, "t-0", replicated())).Suspect() {
+		if !mustLog(t, e, "t-0", replicated()).Suspect() {
 			t.Errorf("run %d: the log is not suspect", run)
 		}
 		must(t, e.Close())
@@ -110,7 +110,7 @@ func TestShortLogIsSuspect(t *testing.T) {
 	l := committedLog(t, e)
 	old := mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)
 	must(t, received(6)(e, l))
-	ReplicaOf(l).SetHighWatermark(8)
+	l.SetHighWatermark(8)
 	must(t, e.Close())
 	checkpoint, err := disk.ReadFile(mem, "/d/checkpoint.hwm", 1<<20)
 	must(t, errors.Join(err, disk.ReplaceFile(old, "/d/checkpoint.hwm", checkpoint)))
@@ -119,7 +119,7 @@ func TestShortLogIsSuspect(t *testing.T) {
 		suspect, clear bool
 	}{{mem, false, false}, {old, true, false}, {old, true, true}, {old, false, false}} {
 		e := mustOpen(t, smallOptions(x.fs, "/d"))
-		r := ReplicaOf(mustLog(t, e, "t-0", replicated()))
+		r := mustLog(t, e, "t-0", replicated())
 		if r.Suspect() != x.suspect {
 			t.Errorf("run %d: suspect is %t", run, !x.suspect)
 		}
@@ -153,7 +153,7 @@ func TestHighWatermarkCheckpointCrash(t *testing.T) {
 		e := mustOpen(t, o)
 		l := committedLog(t, e)
 		must(t, e.watermarks.write())
-		ReplicaOf(l).SetHighWatermark(6)
+		l.SetHighWatermark(6)
 		cut.left.Store(n)
 		done = e.watermarks.write() == nil
 		cut.off.Store(true)
@@ -175,7 +175,7 @@ func TestStaleHighWatermarkExposesNothing(t *testing.T) {
 	must(t, cutAt(2)(e, l))
 	b := makeBatch("uncommitted", 4, 0)
 	b.Stamp(2, 2)
-	must(t, ReplicaOf(l).Receive(b, nil))
+	must(t, l.Receive(b, nil))
 	must(t, l.opts().Observer.(*watcher).Wait(6))
 	if high := restoredHigh(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)); high > 2 {
 		t.Errorf("high watermark %d, but only the records below 2 are committed", high)

@@ -21,7 +21,7 @@ import (
 // The first step is the commit point: after a crash, replay advances the start offset again (E8). The files must outlast
 // the next checkpoint, because the previous one still refers to them, and recovery would report them missing.
 //
-// The methods of replicaControl at the end mostly serve tiered storage, which bounds local retention and applies its own.
+// The methods at the end mostly serve tiered storage, which bounds local retention and applies its own.
 
 // housekeeper runs the periodic retention check on all logs.
 type housekeeper struct {
@@ -287,11 +287,14 @@ func (t *trimOp) apply(at commit.LSN) {
 	close(t.done)
 }
 
-// SetUploaded implements replicalog.Log.
-func (r replicaControl) SetUploaded(end batch.Offset) { r.l.replica.uploaded.Store(int64(end)) }
+// SetUploaded tells a log with LogOptions.Tiered that the records below end have a copy elsewhere. Retention and
+// compaction touch no record above it (but see SetCompactAhead); Trim is not restricted. It is 0 after OpenLog, and may decrease, which does not
+// interrupt a compaction in progress. It only stores a number.
+func (l *Log) SetUploaded(end batch.Offset) { l.replica.uploaded.Store(int64(end)) }
 
-// SetCompactAhead implements replicalog.Log.
-func (r replicaControl) SetCompactAhead(on bool) { r.l.replica.compactAhead.Store(on) }
+// SetCompactAhead lets compaction of a log with LogOptions.Tiered continue above the uploaded offset, where it then keeps all
+// tombstones and transaction markers. It is off after OpenLog. Turning it off does not interrupt a compaction in progress.
+func (l *Log) SetCompactAhead(on bool) { l.replica.compactAhead.Store(on) }
 
 // capUploaded lowers end to the uploaded offset if the log is tiered, so that retention and compaction spare the records
 // that exist only locally.
@@ -308,9 +311,9 @@ func (l *Log) notUploaded() func(batch.Batch) bool {
 	return func(b batch.Batch) bool { return b.NextOffset() > end }
 }
 
-// Expired implements replicalog.Log.
-func (r replicaControl) Expired(bytes int64, age time.Duration) batch.Offset {
-	l := r.l
+// Expired returns the log start offset that retention would choose with these limits, whatever is uploaded. The limits
+// are as in LogOptions. It deletes nothing, and does no I/O.
+func (l *Log) Expired(bytes int64, age time.Duration) batch.Offset {
 	now, elapsed := l.e.vol.SteadyTime(), l.e.vol.Elapsed()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -318,9 +321,9 @@ func (r replicaControl) Expired(bytes int64, age time.Duration) batch.Offset {
 	return start
 }
 
-// BytesFrom implements replicalog.Log.
-func (r replicaControl) BytesFrom(from batch.Offset) (n int64) {
-	l := r.l
+// BytesFrom estimates the size of the batches from an offset on. It may include an index interval before them, and
+// omits those that are not in their segment yet. It does no I/O.
+func (l *Log) BytesFrom(from batch.Offset) (n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if from >= l.core.Written {
@@ -342,9 +345,8 @@ type Deleted struct {
 	MaxTimestamp int64        // in ms; at least -1
 }
 
-// Deleted implements replicalog.Log.
-func (r replicaControl) Deleted() Deleted {
-	l := r.l
+// Deleted does no I/O.
+func (l *Log) Deleted() Deleted {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.segments.deletedSoFar()
@@ -363,9 +365,9 @@ func (x *segmentList) deletedSoFar() Deleted {
 	return Deleted{first, first, -1}
 }
 
-// TrimmedSince implements replicalog.Log.
-func (r replicaControl) TrimmedSince(ms int64) bool {
-	l, corrupt := r.l, false
+// TrimmedSince reports whether a record that is trimmed, but still in a segment, may have a timestamp of at least ms.
+func (l *Log) TrimmedSince(ms int64) bool {
+	corrupt := false
 	w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
 		// The search skips corrupt ranges, whose records may have any timestamp.
 		corrupt = len(l.segments.list[0].corrupt) > 0

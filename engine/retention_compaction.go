@@ -371,7 +371,7 @@ func (x maintenanceLock) abortedEntries() (all [][]txn.Aborted) {
 func (x maintenanceLock) keepsDeletes() func(batch.Batch) bool {
 	replica, notUploaded := &x.l.replica, x.l.notUploaded()
 	return func(b batch.Batch) bool {
-		record, _ := replicaOf(x.l).Erased()
+		record, _ := x.l.Erased()
 		return (replica.replicated && !record.MayRemove(b.NextOffset(), batch.Offset(replica.replicatedEnd.Load()))) || notUploaded(b)
 	}
 }

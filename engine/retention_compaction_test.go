@@ -101,7 +101,7 @@ func compactNow(t *testing.T, e *Engine, l *Log) {
 func appendWithoutEpoch(t *testing.T, l *Log, w *watcher, b batch.Batch) {
 	t.Helper()
 	b.Stamp(l.EndOffset(), batch.NoEpoch)
-	must(t, ReplicaOf(l).Receive(b, nil))
+	must(t, l.Receive(b, nil))
 	must(t, w.Wait(l.EndOffset()))
 }
 
@@ -615,9 +615,9 @@ func TestCleanerSchedule(t *testing.T) {
 		both := e.Stats().CompactionBacklogBytes
 		time.Sleep(time.Minute) // enough for 60 kB, and the large log is read twice
 		s := e.Stats()
-		if ReplicaOf(small).Cleaned() == 0 || ReplicaOf(large).Cleaned() > 0 || s.Compactions != 1 {
+		if small.Cleaned() == 0 || large.Cleaned() > 0 || s.Compactions != 1 {
 			t.Fatalf("after %d rounds, the small log is clean up to %d and the large one up to %d", s.Compactions,
-				ReplicaOf(small).Cleaned(), ReplicaOf(large).Cleaned())
+				small.Cleaned(), large.Cleaned())
 		}
 		if s.CompactionBacklogBytes < 90_000 || s.CompactionBacklogBytes >= both || s.CompactionBacklogAge.Round(time.Second) != time.Minute {
 			t.Errorf("the backlog went from %d to %d bytes, %v old", both, s.CompactionBacklogBytes, s.CompactionBacklogAge)
@@ -648,7 +648,7 @@ func TestCleanerThreadsAndFullMap(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, l := range logs {
-			if cleaned := ReplicaOf(l).Cleaned(); cleaned < 180 {
+			if cleaned := l.Cleaned(); cleaned < 180 {
 				t.Errorf("%s is clean up to %d of 200", l.name, cleaned)
 			}
 		}

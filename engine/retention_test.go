@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ func TestExpiredSparesRecentAndUncommittedRecords(t *testing.T) {
 		x := newSkewedRuns(t, disk.NewMem(), LogOptions{Replicated: true, Tiered: true})
 		appendAll(t, x.l, x.w, producedBy(1, 0, false))
 		must(t, x.l.writePending())
-		r := ReplicaOf(x.l)
+		r := x.l
 		r.SetLeader(true)
 		time.Sleep(2 * time.Minute)
 		if start := r.Expired(0, time.Minute); start != 0 {
@@ -51,13 +52,13 @@ func TestExpiredSparesRecentAndUncommittedRecords(t *testing.T) {
 func TestRestartRefusals(t *testing.T) {
 	e, w := mustOpen(t, smallOptions(disk.NewMem(), "/d")), newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
-	r := ReplicaOf(l)
+	r := l
 	r.Fence(3)
-	if err := r.ForEpoch(2).Restart(5); !errors.Is(err, ErrFencedLeader) || l.StartOffset() != 0 {
+	if err := r.RestartAsLeader(2, 5); !errors.Is(err, ErrFencedLeader) || l.StartOffset() != 0 {
 		t.Fatalf("by a deposed leader: the log starts at %d: %v", l.StartOffset(), err)
 	}
 	appendAll(t, l, w, makeBatch("a", 1, 0))
-	for name, err := range map[string]error{"by a leader with records": r.ForEpoch(3).Restart(5), "below 0": r.Restart(-1)} {
+	for name, err := range map[string]error{"by a leader with records": r.RestartAsLeader(3, 5), "below 0": r.Restart(-1)} {
 		if !errors.Is(err, ErrOffsetOutOfRange) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -108,8 +109,8 @@ func TestCompactionStopsAtACorruptSegment(t *testing.T) {
 	corrupt := c.l.segments.list[1]
 	c.l.mu.Unlock()
 	corrupt.quarantineAll(errors.New("injected corruption"))
-	if c.clean(); ReplicaOf(c.l).Cleaned() != corrupt.seg.Base {
-		t.Errorf("compaction has reached offset %d, and the corrupt segment starts at %d", ReplicaOf(c.l).Cleaned(), corrupt.seg.Base)
+	if c.clean(); c.l.Cleaned() != corrupt.seg.Base {
+		t.Errorf("compaction has reached offset %d, and the corrupt segment starts at %d", c.l.Cleaned(), corrupt.seg.Base)
 	}
 }
 
@@ -121,11 +122,11 @@ func TestCompactionLagIgnoresAJumpOfTheClock(t *testing.T) {
 		}
 		x.skew.Store(int64(365 * day))
 		time.Sleep(30 * time.Minute)
-		if cleaned := ReplicaOf(x.l).Cleaned(); cleaned != 0 {
+		if cleaned := x.l.Cleaned(); cleaned != 0 {
 			t.Errorf("within the lag, compaction has reached offset %d", cleaned)
 		}
 		time.Sleep(time.Hour)
-		if ReplicaOf(x.l).Cleaned() == 0 {
+		if x.l.Cleaned() == 0 {
 			t.Error("after the lag, nothing is compacted")
 		}
 	})
@@ -156,9 +157,9 @@ func TestCompactionSavesTheHighWatermark(t *testing.T) {
 		x := openErasing(t, mem)
 		x.fill()
 		must(t, x.compact())
-		cleaned := ReplicaOf(x.l).Cleaned()
+		cleaned := x.l.Cleaned()
 		after := openErasing(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0))
-		if high := ReplicaOf(after.l).HighWatermark(); cleaned == 0 || high < cleaned {
+		if high := after.l.HighWatermark(); cleaned == 0 || high < cleaned {
 			t.Errorf("compaction has reached offset %d, and the high watermark after a crash is %d", cleaned, high)
 		}
 	})
@@ -197,7 +198,7 @@ func TestErasedIsAssumedAfterCompactionIsTurnedOff(t *testing.T) {
 	x.fill()
 	must(t, x.compact())
 	must(t, errors.Join(x.e.Close(), mem.Remove("/d/t-0/"+logdir.ErasedFile)))
-	r := ReplicaOf(mustLog(t, mustOpen(t, crashOptions(mem)), "t-0", LogOptions{Replicated: true}))
+	r := mustLog(t, mustOpen(t, crashOptions(mem)), "t-0", LogOptions{Replicated: true})
 	if got, _ := r.Erased(); r.Cleaned() == 0 || got.Deletes < r.Cleaned() {
 		t.Errorf("%+v, want deletes below %d", got, r.Cleaned())
 	}
@@ -244,7 +245,7 @@ func unwrittenLog(t *testing.T, mem *disk.Mem) *Log {
 
 func TestTrimWaitsForTheSegment(t *testing.T) {
 	l := unwrittenLog(t, disk.NewMem())
-	if err := ReplicaOf(l).Trim(1); !errors.Is(err, ErrFull) {
+	if err := l.TrimAsync(1); !errors.Is(err, ErrFull) {
 		t.Errorf("%v, want ErrFull", err)
 	}
 }
@@ -371,7 +372,7 @@ func (c *cleaning) clean() {
 		must(c.t, c.l.SetOptions(c.o))
 	}
 	c.clock.Add(2000)
-	ReplicaOf(c.l).SetHighWatermark(c.l.FlushedEnd())
+	c.l.SetHighWatermark(c.l.FlushedEnd())
 	if err := compactOnce(c.l); err != nil && !errors.Is(err, errInterrupted) {
 		c.t.Fatal(err)
 	}
@@ -407,7 +408,7 @@ func TestTombstonesWaitForALaggingReplica(t *testing.T) {
 	if stable, end := away.Stable(away.FlushedEnd()), away.FlushedEnd(); stable != end {
 		t.Errorf("the lagging replica is stable up to %d of %d: it has a transaction that never ends", stable, end)
 	}
-	ReplicaOf(c.l).SetFullISR(true)
+	c.l.SetReplicatedEnd(math.MaxInt64)
 	c.fill(50)
 	c.clean()
 	if all, err := bytesOf(c.l, 0); err != nil || bytes.Contains(all, []byte("deleted")) {
@@ -487,7 +488,7 @@ func TestFollowerTrimsItsActiveSegment(t *testing.T) {
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, Replicated: true})
 	appendAll(t, l, w, makeBatch("x", 10, 1))
-	must(t, ReplicaOf(l).Trim(10))
+	must(t, l.TrimAsync(10))
 	hang.Until(func() bool { return l.StartOffset() >= 10 })
 	e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 	if size := l.SizeBytes(); size > 0 {
@@ -540,7 +541,7 @@ func closeDuringCompaction(t *testing.T, n int64) (more bool) {
 	l := mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})
 	records := 0
 	values, err := latestOf(l, &records)
-	if after := int(l.EndOffset() - ReplicaOf(l).Cleaned()); err != nil || ReplicaOf(l).Cleaned() > 0 && records > len(values)+after {
+	if after := int(l.EndOffset() - l.Cleaned()); err != nil || l.Cleaned() > 0 && records > len(values)+after {
 		t.Errorf("operation %d: %d records of %d keys are left, with %d that are not clean: %v", n, records, len(values), after, err)
 	}
 	return true
@@ -577,7 +578,7 @@ func TestRetentionWaitsForTheUpload(t *testing.T) {
 	for range 10 { // one batch a segment
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 900), 1, 0))
 	}
-	r := ReplicaOf(l)
+	r := l
 	e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 	size := l.SizeBytes() / 10
 	if l.StartOffset() != 0 || r.Expired(3*size, 0) != 7 || r.BytesFrom(6) != 4*size || r.BytesFrom(10) != 0 {
@@ -597,7 +598,7 @@ func TestTimestampsOfTrimmedRecords(t *testing.T) {
 		b.Add(time.UnixMilli(ms), nil, make([]byte, 900))
 		appendAll(t, l, w, b.Batch())
 	}
-	r := ReplicaOf(l)
+	r := l
 	if err := l.Trim(5); err != nil || r.Deleted() != (Deleted{0, 4, 30}) || !r.TrimmedSince(40) || r.TrimmedSince(41) {
 		t.Errorf("deleted %+v; trimmed since 40 and 41 ms: %t, %t; %v", r.Deleted(), r.TrimmedSince(40), r.TrimmedSince(41), err)
 	}
@@ -611,7 +612,7 @@ func TestCompactionWaitsForTheUpload(t *testing.T) {
 	for range 200 {
 		c.put("again and again", strings.Repeat("x", 100))
 	}
-	r := ReplicaOf(c.l)
+	r := c.l
 	for _, uploaded := range []batch.Offset{0, 100} {
 		r.SetUploaded(uploaded)
 		if c.clean(); r.Cleaned() > uploaded || uploaded > 0 && r.Cleaned() == 0 {
@@ -624,7 +625,7 @@ func TestCompactionAheadOfTheUploadKeepsTombstones(t *testing.T) {
 	c := newCleaning(t, disk.NewMem(), LogOptions{Tiered: true})
 	c.put("deleted", "old value")
 	c.put("deleted", "")
-	r := ReplicaOf(c.l)
+	r := c.l
 	r.SetCompactAhead(true)
 	for _, uploaded := range []batch.Offset{0, 1, 1, 2} {
 		r.SetUploaded(uploaded)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/pace"
 	"github.com/streambus/streambus/engine/timing"
@@ -40,7 +39,7 @@ type Stats struct {
 
 	ClockJump time.Duration // how far the wall clock is ahead of the time that retention has accepted; negative if behind
 
-	// SetAsideBytes is the size of all copies in set-aside/. LastCopies counts those in the state enginectl.LastCopy.
+	// SetAsideBytes is the size of all copies in set-aside/. LastCopies counts those in the state LastCopy.
 	SetAsideBytes int64
 	LastCopies    int
 
@@ -54,7 +53,7 @@ type Stats struct {
 	CompactionBacklogAge       time.Duration // the longest that one of them has been due
 	Scrubs, ScrubbedBytes      int64         // complete passes, and bytes read
 	Damaged                    int           // known corrupt ranges, which are not served
-	Repaired                   int64         // corrupt ranges that replicalog.Log.Repair has restored
+	Repaired                   int64         // corrupt ranges that Log.Repair has restored
 	FullRefusals               int64         // appends rejected with ErrFull
 	ScarceRefusals             int64         // appends rejected with ErrResourceExhausted
 	FreeBytes, ReserveBytes    int64         // free space of the file system, or -1 if unknown; Options.ReserveBytes
@@ -119,9 +118,9 @@ func (e *Engine) Stats() Stats {
 	}
 
 	s.ClockJump = e.Clock().Jump()
-	for _, c := range e.Control().Copies() {
+	for _, c := range e.Copies() {
 		s.SetAsideBytes += c.Bytes
-		if c.State == enginectl.LastCopy {
+		if c.State == LastCopy {
 			s.LastCopies++
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/seal"
@@ -30,7 +29,7 @@ import (
 // with Batch.CheckFresh, or with Batch.CheckFreshHeader and a scan of its own, because Append does not check the CRC.
 //
 // Append reads and writes no file, but it waits for goroutines that do if the queue is full or a segment must grow. The
-// caller must therefore not hold a lock that its Observer takes. replicalog.Log.Fence ends the wait even if the disk
+// caller must therefore not hold a lock that its Observer takes. Log.Fence ends the wait even if the disk
 // hangs.
 //
 // A small batch is copied to the tail cache, if that has space, and its offsets and epoch are stamped into the copy. Any
@@ -53,9 +52,10 @@ type Appended struct {
 	Duplicate  bool         // the batch is a retry: these are its original offsets, and nothing was written
 }
 
-// AppendInSequence implements replicalog.Log.
-func (r replicaControl) AppendInSequence(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, error) {
-	return appendOp{l: r.l, epoch: epoch, inSequence: true}.produce(b, own)
+// AppendInSequence is Log.Append, but a producer whose next sequence the log does not know must begin with 0. Errors: those
+// of Append, and ErrUnknownSequence.
+func (l *Log) AppendInSequence(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, error) {
+	return appendOp{l: l, epoch: epoch, inSequence: true}.produce(b, own)
 }
 
 // appendOp is one attempt to append through one committer.
@@ -64,7 +64,7 @@ type appendOp struct {
 	via   *commit.Committer
 	epoch batch.Epoch
 
-	// verbatim is set for a follower's batch (replicaControl.Receive), which keeps the offsets and the epoch that the
+	// verbatim is set for a follower's batch (Log.Receive), which keeps the offsets and the epoch that the
 	// leader has given it.
 	verbatim bool
 	// inSequence requires a producer whose next sequence the log does not know to begin with 0 (AppendInSequence).
@@ -232,13 +232,13 @@ func (a appendOp) check(b batch.Batch) (base batch.Offset, duplicate bool, err e
 		return 0, false, a.checkReceived(b)
 	}
 
-	record, _ := replicaOf(l).Erased()
+	record, _ := l.Erased()
 	base, duplicate, err = l.state.Check(b, record.Producers)
 	if err != nil || duplicate {
 		return base, duplicate, err
 	}
 	if a.inSequence && !l.state.Producers.InSequence(b) {
-		return 0, false, fmt.Errorf("producer %d sends sequence %d: %w", b.ProducerID(), b.BaseSequence(), enginectl.ErrUnknownSequence)
+		return 0, false, fmt.Errorf("producer %d sends sequence %d: %w", b.ProducerID(), b.BaseSequence(), ErrUnknownSequence)
 	}
 	return 0, false, l.admitProducer(b)
 }

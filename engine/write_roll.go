@@ -213,7 +213,7 @@ func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
 		target = max(need, l.opts().SegmentBytes)
 	}
 	// While file descriptors are scarce, a segment may outgrow SegmentBytes (tooLarge). It then keeps growing in steps.
-	if need > l.opts().SegmentBytes && l.e.Control().SegmentsScarce() {
+	if need > l.opts().SegmentBytes && l.e.SegmentsScarce() {
 		target = max(need, had+growStep(had))
 	}
 

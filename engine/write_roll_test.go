@@ -190,7 +190,7 @@ func TestSlowClockDatesFiles(t *testing.T) {
 				if compares {
 					now := time.Now().Round(0).Add(behind)
 					peer := steady.Peer{Now: now, Skew: now.Sub(e.Clock().Wall()), Steady: now}
-					e.Control().ObserveClocks([]steady.Peer{peer, peer}, 3)
+					e.ObserveClocks([]steady.Peer{peer, peer}, 3)
 				}
 				return e, mustLog(t, e, "t-0", LogOptions{Observer: w, RetentionTime: 15 * time.Minute})
 			}
@@ -332,7 +332,7 @@ func TestOldSegmentsAreRolled(t *testing.T) {
 			if step.append {
 				appendAll(t, l, w, makeBatch("x", 1, 0))
 			}
-			if got := l.Control().Segments(); got != step.segments {
+			if got := l.Segments(); got != step.segments {
 				t.Fatalf("%s: %d segments, want %d", step.what, got, step.segments)
 			}
 		}
@@ -349,8 +349,8 @@ func TestCompactionFollowsARoll(t *testing.T) {
 		"minimum lag": {hold: func(o *LogOptions) { o.MinCompactionLag = 6 * time.Second }},
 		"maximum lag": {hold: func(o *LogOptions) { o.MaxCompactionLag, o.MinDirtyRatio = 6*time.Second, 1 }},
 		"high watermark": {func(o *LogOptions) { o.Replicated = true }, func(_ *testing.T, l *Log) {
-			replicaOf(l).SetHighWatermark(l.EndOffset())
-			l.Control().SetReplicatedEnd(l.EndOffset())
+			l.SetHighWatermark(l.EndOffset())
+			l.SetReplicatedEnd(l.EndOffset())
 		}},
 		"new policy": {func(o *LogOptions) { o.Compact = false }, func(t *testing.T, l *Log) {
 			set(t, l, func(o *LogOptions) { o.Compact = true })

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // errKilled fails the disk operations that a killed broker still attempts.
@@ -36,7 +36,7 @@ type realDisk struct {
 	killed *atomic.Bool
 }
 
-var _ enginectl.DiskLayers = (*realDisk)(nil)
+var _ engine.DiskLayers = (*realDisk)(nil)
 
 func (d *realDisk) Below() disk.FS { return d.below }
 

@@ -29,7 +29,7 @@ const (
 type cleaning struct {
 	erased    engine.Erased
 	cleaned   batch.Offset
-	syncing   bool // see replicalog.Log.InitialSync
+	syncing   bool // see engine.Log.InitialSync
 	syncEpoch batch.Epoch
 	goneAt    map[deletion]int64 // when the log last lost a record that it deletes or ends, in ms; never modified
 }

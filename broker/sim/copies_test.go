@@ -11,12 +11,11 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/verify"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // oldCopy is a log that a broker has set aside.
 type oldCopy struct {
-	enginectl.Copy
+	engine.Copy
 	at    decisions.Partition
 	log   *log
 	since time.Duration
@@ -26,8 +25,8 @@ type oldCopy struct {
 var removalSchedules = map[reconcile.Cause]schedule{reconcile.Reassigned: movedAway, reconcile.Outvoted: outvoted,
 	reconcile.Stale: startedOver, reconcile.Voided: voided, reconcile.Corrupt: rebuilt}
 
-// knownCommitted models enginectl.Engine.KnownCommitted.
-func (p *process) knownCommitted(at decisions.Partition, name string) (known enginectl.Prefix) {
+// knownCommitted models engine.Engine.KnownCommitted.
+func (p *process) knownCommitted(at decisions.Partition, name string) (known engine.Prefix) {
 	l := p.n.logs[name]
 	if l == nil {
 		return known
@@ -39,7 +38,7 @@ func (p *process) knownCommitted(at decisions.Partition, name string) (known eng
 	high = min(max(high, l.erased.Compacted), l.flushed)
 	for _, s := range l.epochs {
 		if s.at < high {
-			known = enginectl.Prefix{End: high, Epoch: s.epoch}
+			known = engine.Prefix{End: high, Epoch: s.epoch}
 		}
 	}
 	if l.unconfirmed > max(known.End, l.start) {
@@ -53,18 +52,18 @@ func (p *process) knownCommitted(at decisions.Partition, name string) (known eng
 	return known
 }
 
-// removeLog models enginectl.Engine.RemoveLog for a log that is not open. It leaves the empty log that replaces it.
+// removeLog models engine.Engine.RemoveLog for a log that is not open. It leaves the empty log that replaces it.
 func (p *process) removeLog(at decisions.Partition, name string, how reconcile.Removal) {
 	w, n, l := p.w, p.n, p.n.logs[name]
 	known := p.knownCommitted(at, name)
 	w.tracef("broker %d removes partition %d with %+v, because %s: %+v", n.id, at.Index, known, how.Cause.Reason(), how.Removal)
 	w.cover(removalSchedules[how.Cause], true)
 	w.cover(discarded, l.offline && how.Replaced)
-	if how.Copy == enginectl.NoCopy {
+	if how.Copy == engine.NoCopy {
 		w.oracles[at].checkDeleted(n, l, known, w.now)
 	} else {
 		w.values++
-		kept := enginectl.Copy{Log: name, Dir: fmt.Sprint(w.values), State: how.Copy, Replaced: how.Replaced, Committed: known}
+		kept := engine.Copy{Log: name, Dir: fmt.Sprint(w.values), State: how.Copy, Replaced: how.Replaced, Committed: known}
 		n.copies = append(n.copies, &oldCopy{kept, at, new(*l), w.now})
 	}
 	*l = log{topic: l.topic, short: l.short, truncations: l.truncations + 1, cleaning: cleaning{erased: engine.Erased{Required: l.erased.Required}}}
@@ -77,7 +76,7 @@ func (p *process) removeLog(at decisions.Partition, name string, how reconcile.R
 func (p *process) inquire() {
 	var pending []reconcile.PendingCopy
 	for _, c := range p.n.copies {
-		if c.State == enginectl.PendingCopy {
+		if c.State == engine.PendingCopy {
 			pending = append(pending, reconcile.PendingCopy{Partition: c.at, Copy: c.Copy})
 		}
 	}
@@ -102,24 +101,24 @@ func (p *process) confirm(request rpc.Replacement) any {
 	return p.verifier.Confirm(p.monotonic(), request, local)
 }
 
-// settleCopy models enginectl.Engine.ResolveCopy, and checks V43 and V62.
-func (p *process) settleCopy(dir string, to enginectl.CopyState) {
+// settleCopy models engine.Engine.ResolveCopy, and checks V43 and V62.
+func (p *process) settleCopy(dir string, to engine.CopyState) {
 	w, n := p.w, p.n
-	index := slices.IndexFunc(n.copies, func(c *oldCopy) bool { return c.Dir == dir && c.State == enginectl.PendingCopy })
-	if index < 0 || to == enginectl.PendingCopy {
+	index := slices.IndexFunc(n.copies, func(c *oldCopy) bool { return c.Dir == dir && c.State == engine.PendingCopy })
+	if index < 0 || to == engine.PendingCopy {
 		return
 	}
 	c := n.copies[index]
 	t := w.oracles[c.at]
 	w.tracef("broker %d settles its copy of partition %d: %d", n.id, c.at.Index, to)
-	if c.State = to; to == enginectl.NoCopy {
+	if c.State = to; to == engine.NoCopy {
 		w.cover(copyDeleted, true)
 		t.checkDeleted(n, c.log, c.Committed, c.since)
 		n.copies = slices.Delete(n.copies, index, index+1)
 		return
 	}
 	w.cover(lastCopyKept, true)
-	if to == enginectl.LastCopy && !t.voids(c.log) {
+	if to == engine.LastCopy && !t.voids(c.log) {
 		t.failf("V62: broker %d raises an alert for its copy of partition %d, with %+v", n.id, c.at.Index, c.Committed)
 	}
 }
@@ -129,7 +128,7 @@ func (w *world) pendingCopies() string {
 	for _, n := range w.nodes {
 		for _, c := range n.copies {
 			t := w.newest.ByID.Get(c.at.Topic)
-			if c.State == enginectl.PendingCopy && (t == nil || !c.Replaced || !slices.Equal(t.Replicas.At(int(c.at.Index)).Brokers, []int32{n.id})) {
+			if c.State == engine.PendingCopy && (t == nil || !c.Replaced || !slices.Equal(t.Replicas.At(int(c.at.Index)).Brokers, []int32{n.id})) {
 				return fmt.Sprintf("broker %d has a pending copy of partition %d", n.id, c.at.Index)
 			}
 		}
@@ -157,7 +156,7 @@ const evidenceLifetime = 30 * time.Second
 // checkDeleted checks V43 for a log that a broker is about to delete or empty, and began to remove at some time. The broker
 // knows that the records below an offset are committed. A log that does not open counts as a copy, because an operator can
 // still salvage it.
-func (t *oracle) checkDeleted(n *node, l *log, known enginectl.Prefix, since time.Duration) {
+func (t *oracle) checkDeleted(n *node, l *log, known engine.Prefix, since time.Duration) {
 	w := t.w
 	topic := w.newest.ByID.Get(t.at.Topic)
 	if topic == nil || w.unclean {

@@ -12,7 +12,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -46,7 +45,7 @@ func (w *twin) damageAndPatch() (opened bool, err error) {
 		b := w.newBatch(1 + w.rng.IntN(3))
 		b.Stamp(w.log.EndOffset(), 1)
 		want = append(want, slices.Clone(b))
-		if err := replicalog.Of(w.log).Receive(b, nil); err != nil {
+		if err := w.log.Receive(b, nil); err != nil {
 			return false, err
 		}
 	}
@@ -61,7 +60,7 @@ func (w *twin) damageAndPatch() (opened bool, err error) {
 	if refused, err := w.readEach(want); err != nil || refused == 0 || len(w.log.Corruptions()) == 0 {
 		return true, fmt.Errorf("%d reads were refused, and %v is quarantined: %w", refused, w.log.Corruptions(), err)
 	}
-	_, err = replicalog.Of(w.log).Repair(func(from, end batch.Offset) (out []byte) {
+	_, err = w.log.Repair(func(from, end batch.Offset) (out []byte) {
 		for _, b := range want {
 			if b.NextOffset() > from && b.NextOffset() <= end {
 				out = append(out, b...)

@@ -35,9 +35,9 @@ type log struct {
 	epochs              []epochStart
 	truncations         int          // a truncation voids the flushes that began before it
 	high                batch.Offset // the checkpointed high watermark
-	unconfirmed         batch.Offset // see enginectl.Prefix
+	unconfirmed         batch.Offset // see engine.Prefix
 	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
-	suspect             bool         // see replicalog.Log.Suspect
+	suspect             bool         // see engine.Log.Suspect
 	damage
 	cleaning
 	topic meta.UUID // the topic ID, which the log's name does not include
@@ -73,13 +73,13 @@ func (l *log) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return e, end, true
 }
 
-// sendable models replicalog.Log.SendableEnd.
+// sendable models engine.Log.SendableEnd.
 func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
 
 // sendableLog is the history that a leader compares its followers with.
 type sendableLog struct{ *log }
 
-// EpochEnd models replicalog.Log.EpochEnd.
+// EpochEnd models engine.Log.SendableEpochEnd.
 func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return (&log{flushed: l.sendable(), epochs: l.epochs}).EpochEnd(e)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -70,7 +69,7 @@ func (w *twin) flush() error {
 
 // step applies a random operation to both.
 func (w *twin) step() error {
-	n, replica := 1+w.rng.IntN(4), replicalog.Of(w.log)
+	n, replica := 1+w.rng.IntN(4), w.log
 	upTo := func(lo, hi batch.Offset) batch.Offset { return lo + batch.Offset(w.rng.Int64N(int64(hi-lo)+1)) }
 	switch x := w.rng.IntN(100); {
 	case x < 40:

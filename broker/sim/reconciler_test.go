@@ -15,7 +15,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // reconciler is the shell around package reconcile, and a part of a process.
@@ -146,7 +145,7 @@ func (p *process) DropLogs(match func(topic string, partition int) bool) error {
 		return true
 	}
 	maps.DeleteFunc(p.n.logs, drop)
-	p.n.copies = slices.DeleteFunc(p.n.copies, func(c *oldCopy) bool { return c.State == enginectl.PendingCopy && drop(c.Log, c.log) })
+	p.n.copies = slices.DeleteFunc(p.n.copies, func(c *oldCopy) bool { return c.State == engine.PendingCopy && drop(c.Log, c.log) })
 	return nil
 }
 

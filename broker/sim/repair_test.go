@@ -97,7 +97,7 @@ func (p *process) callBroker(id int32, handle func(to *process) any, done func(a
 	p.w.request(p, to, func(respond func(any)) { respond(handle(to)) }, done)
 }
 
-// patch asks the other replicas in turn for the quarantined batches, as replicalog.Log.Repair does.
+// patch asks the other replicas in turn for the quarantined batches, as engine.Log.Repair does.
 func (p *process) patch(at decisions.Partition, sources []int32) {
 	r := p.replicas[at]
 	switch {

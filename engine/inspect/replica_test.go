@@ -7,7 +7,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/engine/inspect"
 )
 
@@ -25,7 +24,7 @@ func TestOffsetGapsOfAFollowerAreNotCorrupt(t *testing.T) {
 			for i := range batches {
 				b := makeBatch(i)
 				b.Stamp(l.EndOffset()+3, 1)
-				must(t, replicalog.Of(l.Log).Receive(b, nil))
+				must(t, l.Log.Receive(b, nil))
 			}
 			end := l.EndOffset()
 			must(t, l.w.Wait(end))
@@ -57,7 +56,7 @@ func TestOffsetGapNeedsTheCheckpointFlag(t *testing.T) {
 	outdated := files(t, synced(mem), "/d")["/d/checkpoint"]
 	b := makeBatch(0)
 	b.Stamp(3, 1)
-	must(t, replicalog.Of(l.Log).Receive(b, nil))
+	must(t, l.Log.Receive(b, nil))
 	must(t, l.w.Wait(l.EndOffset()))
 
 	all := files(t, synced(mem), "/d")
@@ -80,7 +79,7 @@ func TestOffsetGapTruncationIsNotCorrupt(t *testing.T) {
 	for i := 0; l.SizeBytes() <= 6<<10; i++ { // until a batch starts the second segment
 		last = makeBatch(i)
 		last.Stamp(l.EndOffset()+3, 1)
-		must(t, replicalog.Of(l.Log).Receive(last, nil))
+		must(t, l.Log.Receive(last, nil))
 		must(t, l.w.Wait(l.EndOffset()))
 	}
 	must(t, l.Truncate(last.BaseOffset()-1))

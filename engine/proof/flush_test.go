@@ -15,7 +15,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/uring"
 	"github.com/streambus/streambus/engine/proof/victim"
@@ -343,7 +342,7 @@ func (r *flushRun) checkLogs(dir string) (err error) {
 // checkpoint waits for a checkpoint that covers every batch, and causes no other sync on the logs' drives.
 func (r *flushRun) checkpoint() {
 	before := r.e.Stats().Checkpoints
-	r.must(replicalog.Of(r.empty).BeginInitialSync(victim.Epoch)) // which a checkpoint records
+	r.must(r.empty.BeginInitialSync(victim.Epoch)) // which a checkpoint records
 	if r.e.Stats().Checkpoints == before {
 		r.t.Fatal("the engine wrote no checkpoint")
 	}

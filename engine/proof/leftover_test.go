@@ -16,7 +16,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/proof/victim"
 )
 
@@ -159,7 +158,7 @@ func TestSeededImage(t *testing.T) {
 	root := mountAt(t, "overlay", "redirect_dir=off,lowerdir="+lower+",upperdir="+layer("upper")+",workdir="+layer("work"))
 	e, err = engine.Open(context.Background(), victim.Options(nil, root+"/data"))
 	must(t, err)
-	kept, err := e.Control().RemoveLog("t-1", enginectl.Removal{Copy: enginectl.KeptCopy})
+	kept, err := e.RemoveLog("t-1", engine.Removal{Copy: engine.KeptCopy})
 	must(t, errors.Join(err, e.Drop("t-0"), e.Close()))
 	l.dropped("t-0", incarnation{1, 0})
 	l.dropped("t-1", incarnation{1, 0})

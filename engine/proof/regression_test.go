@@ -14,7 +14,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/engine/proof/victim"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -192,11 +191,11 @@ func TestReadErrorIsQuarantinedUntilItPasses(t *testing.T) {
 	if err := victim.Read(log, 0, at.Last+1, 150, nil); !errors.Is(err, syscall.EIO) || !errors.Is(err, engine.ErrCorrupt) {
 		t.Errorf("failed read returned %v", err)
 	}
-	if _, err := replicalog.Of(log).Repair(); !errors.Is(err, engine.ErrNoIntactCopy) || len(log.Corruptions()) == 0 {
+	if _, err := log.Repair(); !errors.Is(err, engine.ErrNoIntactCopy) || len(log.Corruptions()) == 0 {
 		t.Errorf("repair without a source returned %v", err)
 	}
 	broken.Store(false)
-	if written, err := replicalog.Of(log).Repair(); written != 0 || err != nil {
+	if written, err := log.Repair(); written != 0 || err != nil {
 		t.Errorf("repair of readable data wrote %d bytes: %v", written, err)
 	}
 	if err := victim.Read(log, 0, at.Last+1, 150, nil); err != nil {

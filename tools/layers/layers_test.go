@@ -61,7 +61,6 @@ func TestEachKindOfRule(t *testing.T) {
 		{"internal/x/x_test.go", m + "tools/testenv", "internal may import"},
 		{"engine/x.go", m + "wire", "engine may import"},
 		{"engine/x_test.go", m + "broker/brokertest", "engine may import"},
-		{"engine/internal/new/x.go", m + "engine/enginectl", ""},
 		{"wire/x.go", m + "engine/batch", "wire may import"},
 		{"wire/x_test.go", m + "engine/batch", ""},
 		{"wire/x_test.go", m + "engine/disk", "wire may import"},

@@ -1,5 +1,7 @@
 package planted
 
+import "github.com/streambus/streambus/engine"
+
 const (
 	verdicts       = "broker/internal/replicas/topics/reconcile/verdicts.go"
 	unconfirmed    = "broker/internal/replicas/topics/reconcile/unconfirmed.go"
@@ -16,7 +18,7 @@ var (
 	ignoresVerifiedBrokers = bug{"a reassignment ignores which brokers were verified",
 		[]edit{{brokerReports, "return slices.Equal(c.Verified[p], brokers)", "return len(slices.Clone(c.Verified[p])) > 0"}}}
 	assumesEvidence = bug{"a removed replica is deleted without evidence",
-		[]edit{{reconcileGate, "{Copy: enginectl.PendingCopy,", "{Copy: enginectl.NoCopy,"}}}
+		[]edit{{reconcileGate, "{Copy: engine.PendingCopy,", "{Copy: engine.NoCopy,"}}}
 )
 
 // gate negates the conditions under which a broker removes a replica's log, or deletes an old copy of it.
@@ -63,7 +65,7 @@ var gate = []plan{
 		{"it counts for any broker", []edit{{evidence, " && slices.Contains(t.proof.at.Removing, r.Broker)", ""}}},
 	}},
 	{unit("broker/internal/replicas/verify", "TestOlderLeaderProvesNothing"), []bug{
-		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed == enginectl.Prefix{})", "true"}}},
+		{"an older leader's confirmation is evidence", []edit{{evidence, "(a.Holds || asked.Committed == engine.Prefix{})", "true"}}},
 	}},
 	{unit("broker/internal/cluster/decisions", "TestReassignmentWaitsForItsVerification"), []bug{ignoresVerifiedBrokers}},
 	{unit("engine", "TestReplacementsShareFreeSpace"), []bug{

@@ -1,5 +1,7 @@
 package planted
 
+import "github.com/streambus/streambus/engine"
+
 import "slices"
 
 // safeguards has the guards of old copies, the clock, shared pools, relaxed durability and the repair of a checkpoint.
@@ -9,7 +11,7 @@ var safeguards = slices.Concat(
 	),
 	guardsOf(reconcileGate,
 		guard{"a leader behind the bucket keeps no copy", "TestLogGivesWayToTheBucket",
-			replace("{Copy: «enginectl.TieredCopy»}", "enginectl.NoCopy")},
+			replace("{Copy: «engine.TieredCopy»}", "engine.NoCopy")},
 	),
 	guardsOf("broker/internal/tier/copies.go",
 		guard{"a copy is deleted although no object has its records", "TestObjectsForACopy", never("covered < min(all.End, at.End)")},

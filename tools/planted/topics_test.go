@@ -54,7 +54,7 @@ var topics = slices.Concat(
 		guard{"a deposed leader truncates a follower", "TestDeposedLeaderDeletesNothing",
 			never("«err != nil» {\n\t\treturn err\n\t}\n\tif err := f.log.Truncate")},
 		guard{"a deposed leader empties a follower", "TestDeposedLeaderDeletesNothing",
-			never("«err != nil» {\n\t\treturn err\n\t}\n\tif err := replicalog.Of(f.log).RestartWith")},
+			never("«err != nil» {\n\t\treturn err\n\t}\n\tif err := f.log.RestartWith")},
 	),
 	guardsOf("broker/internal/replicas/partition/partition.go",
 		guard{"every replica applies retention", "TestOnlyTheLeaderAppliesRetention", always("now.Leads()")},

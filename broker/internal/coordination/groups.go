@@ -28,7 +28,7 @@ func (c *Coordinators) openGroups(ctx context.Context) error {
 				return nil, err
 			}
 			limits := limits
-			limits.MaxBatchBytes = log.Log().Control().MaxBatchBytes
+			limits.MaxBatchBytes = log.Log().MaxBatchBytes
 			g := group.Start(limits, offsets)
 			c.unverified.add(g)
 			return g, nil

@@ -14,7 +14,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // A new leader that is behind the bucket sets its log aside, and serves without waiting for the bucket (R8). This file then gathers
@@ -59,7 +58,7 @@ func (m *Manager) keepCopies(key meta.TierKey) {
 }
 
 // evidenceFor confirms the objects that have a copy's records, as local retention does (R10), and restores the missing ones.
-func (m *Manager) evidenceFor(ctx context.Context, c reconcile.PendingCopy, reader enginectl.CopyReader) (reconcile.Evidence, error) {
+func (m *Manager) evidenceFor(ctx context.Context, c reconcile.PendingCopy, reader *engine.Engine) (reconcile.Evidence, error) {
 	image, t := m.image(), m.o.Topics.ByID(c.Topic)
 	if t == nil || int(c.Index) >= t.Partitions || t.Refill(int(c.Index)) != nil || image.Tiers.Backup.Detached {
 		return reconcile.NoEvidence, nil
@@ -101,7 +100,7 @@ func (m *Manager) evidenceFor(ctx context.Context, c reconcile.PendingCopy, read
 
 // objectsFor returns the objects that should have the records of a copy, and the evidence provided that they all exist. The copy
 // begins at start. It does no I/O.
-func objectsFor(c *backup.Contents, at meta.Pointer, start batch.Offset, all enginectl.Prefix) ([]format.Object, reconcile.Evidence) {
+func objectsFor(c *backup.Contents, at meta.Pointer, start batch.Offset, all engine.Prefix) ([]format.Object, reconcile.Evidence) {
 	if all.End <= at.Start {
 		// Retention or DeleteRecords has deleted them all.
 		return nil, reconcile.Elsewhere

@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/broker/internal/tier/backup"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 func TestObjectsForACopy(t *testing.T) {
@@ -31,7 +31,7 @@ func TestObjectsForACopy(t *testing.T) {
 		"beyond the upload":   {40, 51, 3, 1, reconcile.InDoubt},
 		"across the page":     {20, 45, 3, 2, reconcile.Missing},
 	} {
-		objects, got := objectsFor(contents, meta.Pointer{Start: 10, End: 50}, x.start, enginectl.Prefix{End: x.end, Epoch: x.epoch})
+		objects, got := objectsFor(contents, meta.Pointer{Start: 10, End: 50}, x.start, engine.Prefix{End: x.end, Epoch: x.epoch})
 		if len(objects) != x.objects || got != x.want {
 			t.Errorf("%s: %d objects and evidence %d, want %d and %d", name, len(objects), got, x.objects, x.want)
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// localLog is a local replica. The methods are those of partition.Partition, engine.Log and replicalog.Log.
+// localLog is a local replica. The methods are those of partition.Partition, engine.Log and engine.Log.
 type localLog interface {
 	Start() batch.Offset
 	Ends() (high, stable batch.Offset)

@@ -23,7 +23,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Options configure a Manager. All are required.
@@ -208,14 +207,14 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 					m.commits.enqueue(advanceStart(tasks[p].key(), role.Epoch, start), nil)
 				}
 			case role.Leads() && live && m.disabled(image, t):
-				replicalog.Of(p.Log()).SetUploaded(0) // tiering may be on again before the next poll (R1)
+				p.Log().SetUploaded(0) // tiering may be on again before the next poll (R1)
 				m.commits.enqueue(decisions.PointerCommit{TierKey: meta.TierKey{Topic: t.ID, Partition: int32(n)}, Op: decisions.Disable,
 					Epoch: role.Epoch}, nil)
 			case t.Tier.Compact:
-				replicalog.Of(p.Log()).SetUploaded(at.End)
-				replicalog.Of(p.Log()).SetCompactAhead(true)
+				p.Log().SetUploaded(at.End)
+				p.Log().SetCompactAhead(true)
 			default: // if it becomes the leader, it first checks the objects (R10)
-				replicalog.Of(p.Log()).SetUploaded(0)
+				p.Log().SetUploaded(0)
 			}
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // replica is the localLog of a partition.
@@ -33,19 +32,19 @@ func (r replica) OffsetForTime(ms int64) (engine.Timestamped, bool, error) {
 	return r.Log().OffsetForTime(ms)
 }
 func (r replica) MaxTimestamp() (engine.Timestamped, bool, error) { return r.Log().MaxTimestamp() }
-func (r replica) BytesFrom(from batch.Offset) int64               { return replicalog.Of(r.Log()).BytesFrom(from) }
-func (r replica) SetUploaded(end batch.Offset)                    { replicalog.Of(r.Log()).SetUploaded(end) }
-func (r replica) Trim(to batch.Offset) error                      { return replicalog.Of(r.Log()).Trim(to) }
+func (r replica) BytesFrom(from batch.Offset) int64               { return r.Log().BytesFrom(from) }
+func (r replica) SetUploaded(end batch.Offset)                    { r.Log().SetUploaded(end) }
+func (r replica) Trim(to batch.Offset) error                      { return r.Log().TrimAsync(to) }
 func (r replica) Expired(bytes int64, age time.Duration) batch.Offset {
-	return replicalog.Of(r.Log()).Expired(bytes, age)
+	return r.Log().Expired(bytes, age)
 }
 
-func (r replica) Deleted() engine.Deleted           { return replicalog.Of(r.Log()).Deleted() }
-func (r replica) TrimmedSince(ms int64) bool        { return replicalog.Of(r.Log()).TrimmedSince(ms) }
-func (r replica) Cleaned() batch.Offset             { return replicalog.Of(r.Log()).Cleaned() }
+func (r replica) Deleted() engine.Deleted           { return r.Log().Deleted() }
+func (r replica) TrimmedSince(ms int64) bool        { return r.Log().TrimmedSince(ms) }
+func (r replica) Cleaned() batch.Offset             { return r.Log().Cleaned() }
 func (r replica) End() batch.Offset                 { return r.Log().EndOffset() }
 func (r replica) Producers() []engine.ProducerState { return r.Log().Producers() }
-func (r replica) SetCompactAhead(on bool)           { replicalog.Of(r.Log()).SetCompactAhead(on) }
+func (r replica) SetCompactAhead(on bool)           { r.Log().SetCompactAhead(on) }
 
 // EndTxn appends a transaction's marker unless the log has it.
 func (r replica) EndTxn(t format.OpenTxn, uploaded batch.Offset, now time.Time) error {

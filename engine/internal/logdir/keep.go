@@ -38,11 +38,11 @@ const (
 // Keep describes a copy in SetAsideDir.
 type Keep struct {
 	Log         string
-	State       uint8        // an enginectl.CopyState
+	State       uint8        // an engine.CopyState
 	Replaced    bool         // a new log of that name receives the records again
 	Committed   batch.Offset // the log knew that its records below it are committed
 	Epoch       batch.Epoch  // of the last of those
-	Unconfirmed batch.Offset // see enginectl.Prefix
+	Unconfirmed batch.Offset // see engine.Prefix
 	LastEpoch   batch.Epoch  // likewise
 	Required    batch.Offset // the end that its replacement must reach; 0 once that is complete
 }

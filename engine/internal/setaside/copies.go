@@ -10,7 +10,6 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/lock"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
@@ -36,7 +35,7 @@ type Copies struct {
 
 // Entry is what the engine knows of one copy.
 type Entry struct {
-	enginectl.Copy
+	Copy
 	// Required is the end offset that the log's replacement must reach (erased.Record.Required). It is 0 once the
 	// replacement is complete.
 	Required batch.Offset
@@ -45,7 +44,7 @@ type Entry struct {
 	InUse []*segment.Segment
 
 	// contents caches the result of Copies.Contents.
-	contents *enginectl.Contents
+	contents *Contents
 }
 
 // Keep returns the part of the entry that is stored in the copy's directory.
@@ -127,12 +126,12 @@ func (x *Copies) Of(log string) []Entry { return x.find(func(c *Entry) bool { re
 
 // Pending returns the copies of a log whose state is PendingCopy.
 func (x *Copies) Pending(log string) []Entry {
-	return x.find(func(c *Entry) bool { return c.Log == log && c.State == enginectl.PendingCopy })
+	return x.find(func(c *Entry) bool { return c.Log == log && c.State == PendingCopy })
 }
 
 // Resolve changes the state of an unresolved copy, and leaves any other alone (SA2). If the new state is NoCopy, it returns
 // the copy, whose files the caller must delete.
-func (x *Copies) Resolve(dir string, to enginectl.CopyState) (obsolete []Entry) {
+func (x *Copies) Resolve(dir string, to CopyState) (obsolete []Entry) {
 	return x.update(func(c *Entry) bool { return c.Dir == dir && c.State.Unresolved() }, func(c *Entry) { c.State = to })
 }
 
@@ -144,11 +143,11 @@ func (x *Copies) Resolve(dir string, to enginectl.CopyState) (obsolete []Entry) 
 // values that compaction had removed in favor of the lost records.
 func (x *Copies) ReplacementComplete(log string, short bool) {
 	x.update(func(c *Entry) bool {
-		return c.Log == log && (c.Required > 0 || (short && c.State == enginectl.PendingCopy))
+		return c.Log == log && (c.Required > 0 || (short && c.State == PendingCopy))
 	}, func(c *Entry) {
 		c.Required = 0
-		if short && c.State == enginectl.PendingCopy {
-			c.State = enginectl.KeptCopy
+		if short && c.State == PendingCopy {
+			c.State = KeptCopy
 		}
 	})
 }
@@ -171,7 +170,7 @@ func (x *Copies) Delete(dir string) (obsolete Entry, err error) {
 			}
 		}
 
-		if err := x.WriteState(x.Dir(c), logdir.Keep{State: uint8(enginectl.NoCopy)}); err != nil {
+		if err := x.WriteState(x.Dir(c), logdir.Keep{State: uint8(NoCopy)}); err != nil {
 			return err
 		}
 		x.Forget(map[string]bool{dir: true})
@@ -225,12 +224,12 @@ func (x *Copies) update(match func(*Entry) bool, change func(*Entry)) (obsolete 
 				changed = append(changed, *c)
 			}
 		}
-		x.all = slices.DeleteFunc(x.all, func(c Entry) bool { return c.State == enginectl.NoCopy })
+		x.all = slices.DeleteFunc(x.all, func(c Entry) bool { return c.State == NoCopy })
 		x.mu.Unlock()
 
 		for _, c := range changed {
 			_ = x.WriteState(x.Dir(c), c.Keep()) // The volume reports a failed disk (SA4).
-			if c.State == enginectl.NoCopy {
+			if c.State == NoCopy {
 				x.logger.Info("deleting the old copy of a log, which is no longer needed", "log", c.Log, "dir", c.Dir)
 				obsolete = append(obsolete, c)
 			}

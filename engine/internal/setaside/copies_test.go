@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/volume"
@@ -43,12 +42,12 @@ func TestCopiesWithoutAState(t *testing.T) {
 	for name, c := range map[string]struct {
 		keep  []byte
 		stale bool
-		want  enginectl.CopyState
+		want  CopyState
 	}{
-		"format 5, stale": {nil, true, enginectl.PendingCopy},
-		"format 5":        {nil, false, enginectl.KeptCopy},
-		"corrupt":         {[]byte("SBKEEP01 and nonsense"), true, enginectl.KeptCopy},
-		"a later release": {logdir.Keep{Log: "t-0", State: uint8(enginectl.UnconfirmedCopy) + 1}.Encode(), true, enginectl.KeptCopy},
+		"format 5, stale": {nil, true, PendingCopy},
+		"format 5":        {nil, false, KeptCopy},
+		"corrupt":         {[]byte("SBKEEP01 and nonsense"), true, KeptCopy},
+		"a later release": {logdir.Keep{Log: "t-0", State: uint8(UnconfirmedCopy) + 1}.Encode(), true, KeptCopy},
 	} {
 		mem, dir := oneCopy(t)
 		must(t, disk.ReplaceFile(mem, path.Join(dir.Path, logdir.KeepFile), c.keep))
@@ -61,15 +60,15 @@ func TestCopiesWithoutAState(t *testing.T) {
 
 // Resolve ends only an unresolved copy, and Delete any (SA2). The next start resumes either deletion (SA4).
 func TestDeletionIsGuardedAndResumed(t *testing.T) {
-	for state, resolves := range map[enginectl.CopyState]bool{
-		enginectl.PendingCopy: true, enginectl.TieredCopy: true, enginectl.UnconfirmedCopy: true,
-		enginectl.KeptCopy: false, enginectl.LastCopy: false,
+	for state, resolves := range map[CopyState]bool{
+		PendingCopy: true, TieredCopy: true, UnconfirmedCopy: true,
+		KeptCopy: false, LastCopy: false,
 	} {
 		mem, dir := oneCopy(t)
 		must(t, dir.Keep(logdir.Keep{Log: "t-0", State: uint8(state)}))
 		x, _ := load(t, mem)
 
-		if obsolete := x.Resolve(dir.Path, enginectl.NoCopy); (len(obsolete) == 1) != resolves {
+		if obsolete := x.Resolve(dir.Path, NoCopy); (len(obsolete) == 1) != resolves {
 			t.Errorf("state %d: Resolve returns %+v", state, obsolete)
 		}
 		if obsolete, err := x.Delete(dir.Path); (err == nil && obsolete.Dir == dir.Path) == resolves {

@@ -11,7 +11,7 @@
 //
 // # States
 //
-// enginectl.CopyState defines the states. The broker resolves a copy once it has evidence of where the records are.
+// CopyState defines the states. The broker resolves a copy once it has evidence of where the records are.
 //
 //	unresolved                      the operator's
 //	PendingCopy      ── Resolve ─▶  KeptCopy, LastCopy

@@ -9,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/erased"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
@@ -38,7 +37,7 @@ func (x *Copies) Load(recovered map[string]string) (obsolete []Entry, err error)
 		if err != nil {
 			return nil, err
 		}
-		if c.State == enginectl.NoCopy {
+		if c.State == NoCopy {
 			obsolete = append(obsolete, c)
 		} else {
 			x.Add(c)
@@ -49,7 +48,7 @@ func (x *Copies) Load(recovered map[string]string) (obsolete []Entry, err error)
 
 // readEntry describes a directory of set-aside/. In doubt, it is the operator's (SA3). Errors: I/O errors.
 func readEntry(dir logdir.Dir) (Entry, error) {
-	c := Entry{Copy: enginectl.Copy{Dir: dir.Path, State: enginectl.KeptCopy, Bytes: Size(dir), Since: logdir.SetAsideTime(dir.Path)}}
+	c := Entry{Copy: Copy{Dir: dir.Path, State: KeptCopy, Bytes: Size(dir), Since: logdir.SetAsideTime(dir.Path)}}
 
 	k, ok, err := dir.ReadKeep()
 	if !ok && err == nil {
@@ -58,15 +57,15 @@ func readEntry(dir logdir.Dir) (Entry, error) {
 	// Recovery and older releases write no state for the end of a log, and a crash may interrupt a truncation before it
 	// has written one.
 	if log, isFragment := dir.FragmentOf(); isFragment {
-		k, ok = logdir.Keep{Log: log, State: uint8(enginectl.UnconfirmedCopy), Epoch: enginectl.UnknownEpoch}, true
+		k, ok = logdir.Keep{Log: log, State: uint8(UnconfirmedCopy), Epoch: UnknownEpoch}, true
 	}
 
 	// A higher state is one of a later release.
-	if ok && enginectl.CopyState(k.State) <= enginectl.UnconfirmedCopy {
+	if ok && CopyState(k.State) <= UnconfirmedCopy {
 		c.Log = k.Log
-		c.State = enginectl.CopyState(k.State)
+		c.State = CopyState(k.State)
 		c.Replaced = k.Replaced
-		c.Committed = enginectl.Prefix{End: k.Committed, Epoch: k.Epoch, Unconfirmed: k.Unconfirmed, LastEpoch: k.LastEpoch}
+		c.Committed = Prefix{End: k.Committed, Epoch: k.Epoch, Unconfirmed: k.Unconfirmed, LastEpoch: k.LastEpoch}
 		c.Required = k.Required
 	}
 
@@ -82,9 +81,9 @@ func readEntry(dir logdir.Dir) (Entry, error) {
 // and the file loses the log's name when the deletion begins. ok is false for a log that is not stale.
 func readFormat5(dir logdir.Dir) (k logdir.Keep, ok bool, err error) {
 	file, err := dir.ReadErased()
-	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(enginectl.PendingCopy), Replaced: true}
+	k = logdir.Keep{Log: file.Name, Required: file.Required, State: uint8(PendingCopy), Replaced: true}
 	if file.Name == "" {
-		k.State = uint8(enginectl.NoCopy)
+		k.State = uint8(NoCopy)
 	}
 	return k, file.Stale, err
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/logstate"
@@ -20,11 +19,11 @@ import (
 
 // Extent returns the first offset in the segments of a copy, and identifies all its records, committed or not. It reads
 // the headers of the last segment that has a batch. Errors: fault.ErrCorrupt, I/O errors.
-func Extent(dir logdir.Dir) (start batch.Offset, all enginectl.Prefix, err error) {
+func Extent(dir logdir.Dir) (start batch.Offset, all Prefix, err error) {
 	bases, err := dir.Segments()
 	for _, base := range slices.Backward(bases) {
 		err := walk(dir, base, func(_ *segment.Segment, _ int64, h batch.Batch, _ int64) bool {
-			all = enginectl.Prefix{End: h.NextOffset(), Epoch: h.LeaderEpoch()}
+			all = Prefix{End: h.NextOffset(), Epoch: h.LeaderEpoch()}
 			return true
 		})
 		if err != nil || all.End > 0 {
@@ -72,7 +71,7 @@ func Scan(dir logdir.Dir, from, end batch.Offset, f func(batch.Batch) error) err
 
 // Contents summarizes the batch headers of a listed copy. A copy never changes, so only the first call reads it. Errors:
 // fs.ErrNotExist, I/O errors.
-func (x *Copies) Contents(dir string) (sum enginectl.Contents, err error) {
+func (x *Copies) Contents(dir string) (sum Contents, err error) {
 	c, ok := x.lookUp(dir)
 	if !ok {
 		return sum, fs.ErrNotExist
@@ -105,7 +104,7 @@ func (x *Copies) Contents(dir string) (sum enginectl.Contents, err error) {
 }
 
 // addBatch adds a batch to a summary. It reads only the header.
-func addBatch(sum *enginectl.Contents, h batch.Batch) {
+func addBatch(sum *Contents, h batch.Batch) {
 	sum.End = max(sum.End, h.NextOffset())
 	sum.Records += int64(h.Count())
 	if h.MaxTimestamp() < 0 {

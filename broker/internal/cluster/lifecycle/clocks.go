@@ -15,7 +15,7 @@ import (
 
 const auditInterval = 30 * time.Second
 
-// ExpiryClock is the clock by which this broker dates and expires data. enginectl.Engine implements it.
+// ExpiryClock is the clock by which this broker dates and expires data. engine.Engine implements it.
 type ExpiryClock interface {
 	SteadyTime() time.Time
 	MajorityTime() time.Time

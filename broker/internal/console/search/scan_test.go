@@ -16,7 +16,6 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -54,7 +53,7 @@ func (l *testLog) add(b batch.Batch, c batch.Codec) {
 	}
 	b.Stamp(l.next, 0)
 	l.next = b.NextOffset()
-	if err := replicalog.Of(l.log).Receive(b, nil); err != nil {
+	if err := l.log.Receive(b, nil); err != nil {
 		l.t.Fatal(err)
 	}
 }

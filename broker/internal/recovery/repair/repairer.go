@@ -15,7 +15,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Options configure a Repairer.
@@ -196,7 +195,7 @@ func (r *Repairer) patch(ctx context.Context, a Action) (outcome func()) {
 	if p == nil {
 		return func() { r.core.Patched(time.Now(), a.Partition, false, false) }
 	}
-	_, err := replicalog.Of(p.Log()).Repair(r.sources(ctx, t, a.Partition, p)...)
+	_, err := p.Log().Repair(r.sources(ctx, t, a.Partition, p)...)
 	stuck := ctx.Err() == nil && (errors.Is(err, engine.ErrNoIntactCopy) || errors.Is(err, engine.ErrCorrupt))
 	return func() {
 		if r.core.Patched(time.Now(), a.Partition, err == nil, stuck) {

@@ -7,7 +7,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Server handles the calls of other brokers' repairs.
@@ -29,7 +28,7 @@ func (s *Server) Handle(ctx context.Context, call int8, body []byte) ([]byte, er
 			return nil, err
 		}
 		if log := s.log(decisions.Partition{Topic: r.Topic, Index: r.Index}); log != nil {
-			return replicalog.Of(log).Salvage(r.From, r.End, fetchBytes), nil
+			return log.Salvage(r.From, r.End, fetchBytes), nil
 		}
 		return nil, nil
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier/format"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // A log is a partition to restore, and then what was written to it.
@@ -22,7 +21,7 @@ type log struct {
 	pointer   meta.Pointer
 	compacted bool
 
-	replica replicalog.Log
+	replica *engine.Log
 	end     batch.Offset
 	crc     uint32 // of all batch headers, which include the batches' own CRCs
 	lowered int    // consumer positions
@@ -51,7 +50,7 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 	if err != nil {
 		return err
 	}
-	l.replica = replicalog.Of(opened)
+	l.replica = opened
 	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string]correction{}}
 	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
 	if err != nil {

@@ -3,7 +3,6 @@ package partition
 import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // Committed returns the offset below which a log's records are known to be committed. That is its high watermark, or
@@ -30,7 +29,7 @@ func (d Diverged) Loses(log History, committed, start batch.Offset) bool {
 
 // Holds reports whether a leader's log has the records that another log knows to be committed, or has deleted them
 // through retention. Records that an unclean election has lost count as missing, because the operator may want them.
-func Holds(log History, committed enginectl.Prefix) bool {
+func Holds(log History, committed engine.Prefix) bool {
 	if committed.End <= log.StartOffset() {
 		return true
 	}
@@ -39,6 +38,6 @@ func Holds(log History, committed enginectl.Prefix) bool {
 }
 
 // HoldsAll is Holds for the other log's unconfirmed records too.
-func HoldsAll(log History, committed enginectl.Prefix) bool {
-	return Holds(log, committed) && Holds(log, enginectl.Prefix{End: committed.Unconfirmed, Epoch: committed.LastEpoch})
+func HoldsAll(log History, committed engine.Prefix) bool {
+	return Holds(log, committed) && Holds(log, engine.Prefix{End: committed.Unconfirmed, Epoch: committed.LastEpoch})
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -59,7 +58,7 @@ func TestOnlyTheLeaderAppliesRetention(t *testing.T) {
 		role := leaderOfThree(batch.Epoch(6+n), int32(1+n), 1, 2, 3)
 		role.Leader = c.leader
 		p.SetRole(role)
-		replica := replicalog.Of(p.Log())
+		replica := p.Log()
 		replica.SetHighWatermark(3)
 		testenv.Eventually(t, "the records are in their segment", func() bool { return replica.BytesFrom(0) > 0 })
 		if start := replica.Expired(0, 1); start != c.start {

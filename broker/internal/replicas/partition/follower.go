@@ -3,7 +3,6 @@ package partition
 import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Follower has the operations of a follower replica. Only one goroutine at a time may use it.
@@ -12,14 +11,14 @@ type Follower struct{ *Partition }
 // InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
 // the current leader.
 func (f Follower) InitialSync() (syncing, sameLeader bool) {
-	return replicalog.Of(f.log).InitialSync(f.Epoch())
+	return f.log.InitialSync(f.Epoch())
 }
 
 // Blank reports whether this replica is empty and needs BeginInitialSync before it appends. Receive calls that if the
 // caller has not. A replica in the ISR is never blank, because it lacks nothing.
 func (f Follower) Blank() bool {
 	r := f.Role()
-	return !r.inSync(r.Self) && replicalog.Of(f.log).NeedsInitialSync(r.Epoch)
+	return !r.inSync(r.Self) && f.log.NeedsInitialSync(r.Epoch)
 }
 
 // BeginInitialSync persists the leader epoch in which this replica starts its initial sync. It waits for a checkpoint.
@@ -28,17 +27,17 @@ func (f Follower) BeginInitialSync(epoch batch.Epoch) error {
 	if err := f.Role().CheckFollows(epoch); err != nil {
 		return err
 	}
-	return replicalog.Of(f.log).BeginInitialSync(epoch)
+	return f.log.BeginInitialSync(epoch)
 }
 
-// Inherit calls replicalog.Log.Inherit.
+// Inherit calls engine.Log.Inherit.
 func (f Follower) Inherit(o engine.ErasedOffsets, from engine.ErasedSource) error {
-	return replicalog.Of(f.log).Inherit(o, from)
+	return f.log.Inherit(o, from)
 }
 
-// MarkStale calls replicalog.Log.MarkStale, and then asks for the replica to be replaced.
+// MarkStale calls engine.Log.MarkStale, and then asks for the replica to be replaced.
 func (f Follower) MarkStale(required batch.Offset) error {
-	err := replicalog.Of(f.log).MarkStale(required)
+	err := f.log.MarkStale(required)
 	if err == nil && f.peers != nil && f.peers.Stale != nil {
 		f.peers.Stale()
 	}
@@ -79,7 +78,7 @@ func (f Follower) ReportConsumers() bool {
 func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 	defer f.reportEnd()
 	r := f.Role()
-	replicalog.Of(f.log).SetCatchingUp(!r.inSync(r.Self))
+	f.log.SetCatchingUp(!r.inSync(r.Self))
 	return Receive(f, epoch, batches, buf)
 }
 
@@ -87,10 +86,10 @@ func (f Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
 // does, and then releases its reference to buf.
 func (f Follower) AppendVerified(b batch.Batch, buf Buffer) error {
 	if buf == nil {
-		return replicalog.Of(f.log).Receive(b, nil)
+		return f.log.Receive(b, nil)
 	}
 	buf.Retain()
-	err := replicalog.Of(f.log).Receive(b, buf)
+	err := f.log.Receive(b, buf)
 	if err != nil {
 		buf.Release()
 	}
@@ -116,7 +115,7 @@ func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.
 func (f Follower) UpdateLogStart(epoch batch.Epoch, at batch.Offset) {
 	if at > f.log.StartOffset() && at <= f.log.FlushedEnd() && f.Role().CheckFollows(epoch) == nil {
 		// After an error, the next fetch response tries again.
-		_ = replicalog.Of(f.log).Trim(at)
+		_ = f.log.TrimAsync(at)
 	}
 }
 
@@ -133,13 +132,13 @@ func (f Follower) Truncate(epoch batch.Epoch, d Diverged) error {
 }
 
 // Restart empties the log and restarts it at the leader's log start offset, because its records are all older or have
-// diverged. producers is the leader's producer state below that offset (replicalog.Log.ProducerSnapshot), or nil if
+// diverged. producers is the leader's producer state below that offset (engine.Log.ProducerSnapshot), or nil if
 // unknown.
 func (f Follower) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
 	if err := f.Role().CheckFollows(epoch); err != nil {
 		return err
 	}
-	if err := replicalog.Of(f.log).RestartWith(at, producers); err != nil {
+	if err := f.log.RestartWith(at, producers); err != nil {
 		return err
 	}
 	f.step(Restarted{at}, nil)

@@ -7,8 +7,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // TestFollowerCrossesFinalGap copies a log that has batches at offsets 0 and 1, and ends at 7.
@@ -33,10 +31,10 @@ func TestFollowerCrossesFinalGap(t *testing.T) {
 	}
 	role := Role{Self: 1, Leader: 1, Epoch: 9, Replicas: []int32{1, 2}, ISR: []int32{1}, MinISR: 1}
 	leader := open(role)
-	for _, at := range []enginectl.Prefix{{End: 1, Epoch: 1}, {End: 2, Epoch: 3}, {End: 9, Epoch: 4}} {
+	for _, at := range []engine.Prefix{{End: 1, Epoch: 1}, {End: 2, Epoch: 3}, {End: 9, Epoch: 4}} {
 		b := batch.Placeholder(at.End - 1)
 		b.Stamp(at.End-1, at.Epoch)
-		check(replicalog.Of(leader.log).Receive(b, nil))
+		check(leader.log.Receive(b, nil))
 	}
 	check(leader.log.Truncate(7))
 	role.Self = 2
@@ -57,7 +55,7 @@ func TestFollowerCrossesFinalGap(t *testing.T) {
 	if end := catchUp(); end != 2 {
 		t.Fatalf("the follower ends at %d, although the leader has no record of a compaction", end)
 	}
-	check(replicalog.Of(leader.log).Inherit(engine.ErasedOffsets{Compacted: 7}, engine.ErasedSource{}))
+	check(leader.log.Inherit(engine.ErasedOffsets{Compacted: 7}, engine.ErasedSource{}))
 	if end := catchUp(); end != 7 {
 		t.Fatalf("the follower ends at %d, want 7", end)
 	}

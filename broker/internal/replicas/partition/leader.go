@@ -8,7 +8,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Leader has the operations of a leader other than plain appends: replication, leadership transfer and transactions.
@@ -40,18 +39,18 @@ func (l Leader) RecordFetch(f Position, eligible EligibleFunc) (*Diverged, error
 type sendableLog struct{ *engine.Log }
 
 func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
-	return replicalog.Of(l.Log).EpochEnd(e)
+	return l.Log.SendableEpochEnd(e)
 }
 
 // ReadForFollower reads batches for a follower in a leader epoch, including those that the leader is still flushing.
-// Errors: ErrNotLeader, those of replicalog.Log.Read, and Err once there is nothing left to send.
+// Errors: ErrNotLeader, those of engine.Log.ReadSendable, and Err once there is nothing left to send.
 func (l Leader) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int) (engine.Span, error) {
 	r := l.Role()
 	if !r.Leads() || r.Epoch != epoch {
 		return engine.Span{}, ErrNotLeader
 	}
 
-	span, err := replicalog.Of(l.log).Read(from, maxBytes)
+	span, err := l.log.ReadSendable(from, maxBytes)
 	if span.Size() > 0 {
 		return span, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // ErrOffsetMismatch reports that a mirrored batch does not continue the log.
@@ -67,7 +66,7 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 		return fmt.Errorf("%w: ISR size %d, min.insync.replicas %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
 
-	log, end := replicalog.Of(l.log), l.log.EndOffset()
+	log, end := l.log, l.log.EndOffset()
 	for len(batches) > 0 {
 		b, err := batch.First(batches)
 		if err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // TestAppendMirroredLosesLeadership ends the leadership while a mirrored append waits for the disk.
@@ -64,7 +63,7 @@ func TestAppendMirroredKeepsRecords(t *testing.T) {
 	if err := p.Write(t.Context(), records(2)); err != nil {
 		t.Fatal(err)
 	}
-	if err := replicalog.Of(p.log).RestartAsLeader(3, 1); !errors.Is(err, engine.ErrOffsetOutOfRange) ||
+	if err := p.log.RestartAsLeader(3, 1); !errors.Is(err, engine.ErrOffsetOutOfRange) ||
 		p.log.StartOffset() != 0 || p.log.EndOffset() != 2 {
 		t.Errorf("%v; the log has [%d, %d)", err, p.log.StartOffset(), p.log.EndOffset())
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // Partition is an open replica. It is safe for concurrent use. Leader and Follower add the role-specific operations.
@@ -93,7 +92,7 @@ func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", en
 // SetRole applies a role from the metadata. It ignores one that is older than the current role.
 func (p *Partition) SetRole(r Role) {
 	// Fence the log first, so that no append of an older epoch can follow the role change.
-	replicalog.Of(p.log).Fence(r.Epoch)
+	p.log.Fence(r.Epoch)
 
 	// Note the current pause before the role changes. A transfer that starts in the new role must stay paused.
 	old := p.Role()
@@ -102,15 +101,15 @@ func (p *Partition) SetRole(r Role) {
 	// A member of the ISR has a complete log. The engine must know that before this replica can lead, because its
 	// followers must be able to reach every offset in engine.Erased.
 	if r.inSync(r.Self) {
-		replicalog.Of(p.log).ConfirmComplete()
+		p.log.ConfirmComplete()
 	}
 
-	high := replicalog.Of(p.log).HighWatermark()
+	high := p.log.HighWatermark()
 	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 
 	// The core may have ignored r, so what follows depends on the role that is in effect.
 	now := p.Role()
-	replicalog.Of(p.log).SetLeader(now.Leads())
+	p.log.SetLeader(now.Leads())
 	if now.LeaderChanged(old) {
 		p.gate.resume(pause)
 	}
@@ -132,13 +131,13 @@ func (p *Partition) step(e Event, err error) {
 	p.high.Store(int64(p.core.high))
 	p.publishSettled()
 	if fx.Committed != batch.NoOffset && p.peers != nil {
-		replicalog.Of(p.log).SetHighWatermark(fx.Committed)
+		p.log.SetHighWatermark(fx.Committed)
 	}
 
 	// These events may change which tombstones compaction may remove (P9).
 	switch e.(type) {
 	case RoleChanged, Fetched, Tick, LeaderCommitted:
-		p.log.Control().SetReplicatedEnd(p.core.DeletesEnd())
+		p.log.SetReplicatedEnd(p.core.DeletesEnd())
 	}
 
 	switch e.(type) {
@@ -187,7 +186,7 @@ type AppendOptions struct {
 	InSequence bool
 }
 
-// AppendWith is Append or AppendLocal. Errors: theirs, and enginectl.ErrUnknownSequence.
+// AppendWith is Append or AppendLocal. Errors: theirs, and engine.ErrUnknownSequence.
 func (p *Partition) AppendWith(b batch.Batch, own engine.Owner, w Waiter, how AppendOptions) (engine.Appended, error) {
 	return p.append(p.role.Load(), b, own, w, how)
 }
@@ -195,7 +194,7 @@ func (p *Partition) AppendWith(b batch.Batch, own engine.Owner, w Waiter, how Ap
 // appendToLog passes a batch to the engine.
 func (p *Partition) appendToLog(b batch.Batch, epoch batch.Epoch, own engine.Owner, how AppendOptions) (engine.Appended, error) {
 	if how.InSequence {
-		return replicalog.Of(p.log).AppendInSequence(b, epoch, own)
+		return p.log.AppendInSequence(b, epoch, own)
 	}
 	return p.log.Append(b, epoch, own)
 }
@@ -318,13 +317,13 @@ func (p *Partition) Log() *engine.Log { return p.log }
 // History returns the log, as the pure cores see it.
 func (p *Partition) History() History { return p.log }
 
-// ProducerSnapshot calls replicalog.Log.ProducerSnapshot.
+// ProducerSnapshot calls engine.Log.ProducerSnapshot.
 func (p *Partition) ProducerSnapshot(below batch.Offset) []byte {
-	return replicalog.Of(p.log).ProducerSnapshot(below)
+	return p.log.ProducerSnapshot(below)
 }
 
-// Erased calls replicalog.Log.Erased.
-func (p *Partition) Erased() (engine.Erased, bool) { return replicalog.Of(p.log).Erased() }
+// Erased calls engine.Log.Erased.
+func (p *Partition) Erased() (engine.Erased, bool) { return p.log.Erased() }
 
 // Close fails all waiters with ErrClosed and wakes all readers. Closing or deleting the log is left to the engine.
 func (p *Partition) Close() {

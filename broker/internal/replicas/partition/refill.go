@@ -8,7 +8,6 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // A Refill replaces a new leader's log with a longer copy from tiered storage. Until it is done, it is also the error that
@@ -78,7 +77,7 @@ type RemoteLog struct {
 // Replace writes the copy in place of the log. The log reaches the copy's end last, so after a crash it is behind again.
 // Calls must not overlap. Errors: Scan's, the engine's, the context's.
 func (r *Refill) Replace(ctx context.Context, from RemoteLog) error {
-	p, log := r.p, replicalog.Of(r.p.log)
+	p, log := r.p, r.p.log
 
 	// Saving the old records takes long, so it must not hold mu. It happens only once: after a failed attempt, the log
 	// has only the records that the attempt downloaded.

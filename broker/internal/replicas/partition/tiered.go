@@ -5,7 +5,6 @@ import (
 	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // SetRemoteStart makes LogStart ask f, which returns the start that is committed for a tiered partition, if any. Call it
@@ -36,7 +35,7 @@ func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
 	}
 
 	// The epoch history may lack an epoch whose batches compaction has removed, so only a batch proves a divergence.
-	span, err := replicalog.Of(p.log).Read(end-1, 1)
+	span, err := p.log.ReadSendable(end-1, 1)
 	if err != nil {
 		return false, err
 	}
@@ -60,11 +59,11 @@ func (p *Partition) RestartAt(at batch.Offset) error {
 
 // emptyAt is RestartAt for a log whose records are set aside.
 func (p *Partition) emptyAt(at batch.Offset) error {
-	if err := replicalog.Of(p.log).Restart(at); err != nil {
+	if err := p.log.Restart(at); err != nil {
 		return fmt.Errorf("restart the log at offset %d: %w", at, err)
 	}
 	p.step(Restarted{at}, nil)
-	replicalog.Of(p.log).SetHighWatermark(at)
+	p.log.SetHighWatermark(at)
 	return nil
 }
 

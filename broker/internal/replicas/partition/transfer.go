@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // ErrTransferring reports that a leadership transfer is in progress. Shortly, either the new leader or this one accepts
@@ -157,6 +156,6 @@ func (l Leader) AwaitTransfer(ctx context.Context) {
 func (l Leader) Depose() {
 	if r := l.Role(); r.Leads() {
 		l.step(Deposed{r.Epoch}, nil)
-		replicalog.Of(l.log).Fence(r.Epoch + 1)
+		l.log.Fence(r.Epoch + 1)
 	}
 }

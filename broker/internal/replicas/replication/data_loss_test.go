@@ -12,7 +12,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -186,9 +185,9 @@ func TestLosses(t *testing.T) {
 				of.Stamp(at, 3+batch.Epoch(at/3))
 				f.apply(response(0, 5, int64(at)+1, of))
 			}
-			for until := time.Now().Add(time.Minute); replicalog.Of(log).Cleaned() < 4; time.Sleep(time.Millisecond) {
+			for until := time.Now().Add(time.Minute); log.Cleaned() < 4; time.Sleep(time.Millisecond) {
 				if time.Now().After(until) {
-					f.t.Fatalf("it is compacted up to %d", replicalog.Of(log).Cleaned())
+					f.t.Fatalf("it is compacted up to %d", log.Cleaned())
 				}
 			}
 			f.role.PartitionEpoch, f.role.ISR = f.role.PartitionEpoch+1, []int32{2}

@@ -18,7 +18,6 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // soloQuorum is a metadata quorum with one voter, which commits every proposal at once.
@@ -193,8 +192,8 @@ func TestRestartMarksRecordsUnconfirmed(t *testing.T) {
 		t.Fatal(err)
 	}
 	unconfirmed := func() batch.Offset {
-		replicalog.Of(p.Log()).SetHighWatermark(0)
-		return r.engine.Control().KnownCommitted("a-0").Unconfirmed
+		p.Log().SetHighWatermark(0)
+		return r.engine.KnownCommitted("a-0").Unconfirmed
 	}
 	create("b")
 	if end := unconfirmed(); end != 0 {

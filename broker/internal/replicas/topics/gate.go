@@ -12,7 +12,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // This file is the shell around the gate of package reconcile, and the only one that removes a replica's log or an old copy of
@@ -25,7 +24,7 @@ func (r *localReplica) Remove(removal reconcile.Removal) error {
 		// There is no need to wait for a truncation that is waiting for disk space, because the removal ends it.
 		m.StopFetching(r.p, nil)
 	}
-	dir, err := m.engine.Control().RemoveLog(r.name(), removal.Removal)
+	dir, err := m.engine.RemoveLog(r.name(), removal.Removal)
 	r.failed = err != nil && !errors.Is(err, engine.ErrNoLog)
 	if r.failed {
 		return err
@@ -47,7 +46,7 @@ func (r *localReplica) Remove(removal reconcile.Removal) error {
 func (b *standaloneBackend) removeBehindBucket(p *partition.Partition) error {
 	defer p.Close()
 	removal := reconcile.ForBucket(logState(p))
-	dir, err := b.engine.Control().RemoveLog(p.Log().Name(), removal.Removal)
+	dir, err := b.engine.RemoveLog(p.Log().Name(), removal.Removal)
 	if err == nil {
 		event, reason := describeRemoval(removal)
 		b.log.Warn(event, "partition", p.Log().Name(), "reason", reason, "dir", dir)
@@ -60,10 +59,10 @@ func copyBeforeDownload(e *engine.Engine, p *partition.Partition, log *slog.Logg
 	state := logState(p)
 	state.Compact = true
 	removal := reconcile.ForBucket(state)
-	if removal.Copy == enginectl.NoCopy {
+	if removal.Copy == engine.NoCopy {
 		return nil
 	}
-	dir, err := e.Control().CopyLog(p.Log().Name(), removal.Copy)
+	dir, err := e.CopyLog(p.Log().Name(), removal.Copy)
 	if err == nil {
 		event, reason := describeRemoval(removal)
 		log.Warn(event, "partition", p.Log().Name(), "reason", reason, "dir", dir)
@@ -78,11 +77,11 @@ func describeRemoval(r reconcile.Removal) (event, reason string) {
 		reason += "; it is replicated again"
 	}
 	switch r.Copy {
-	case enginectl.NoCopy:
+	case engine.NoCopy:
 		return "deleting replica", reason
-	case enginectl.PendingCopy:
+	case engine.PendingCopy:
 		return "set replica aside", reason + "; the old copy is kept until the leader confirms its records"
-	case enginectl.TieredCopy:
+	case engine.TieredCopy:
 		return "set replica aside", reason + "; the old copy is kept until its records are confirmed in the bucket"
 	}
 	return "set replica aside", reason + "; delete the old copy when you no longer need it"
@@ -97,10 +96,10 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 	return forEach(len(logs), maxParallel, func(n int) error {
 		// Only an open log knows the leader epoch of its unconfirmed records. If the log does not open, the worst
 		// outcome is that its copy is kept.
-		if r.engine.Control().KnownCommitted(logs[n]).Unconfirmed > 0 {
+		if r.engine.KnownCommitted(logs[n]).Unconfirmed > 0 {
 			_, _ = r.engine.OpenLog(logs[n], engine.LogOptions{Replicated: true})
 		}
-		dir, err := r.engine.Control().RemoveLog(logs[n], removal.Removal)
+		dir, err := r.engine.RemoveLog(logs[n], removal.Removal)
 		if err != nil {
 			r.log.Error("cannot set a replica aside, although "+removal.Cause.Reason(), "partition", logs[n], "err", err)
 			return r.engine.Err()
@@ -114,11 +113,11 @@ func (r *replicaManager) removeReassigned(i *meta.Image, hosted immutable.Map[me
 // log open. It leaves the pending copies to the operator too, because nothing records any more to which topic and
 // history they belong.
 func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why string) error {
-	for _, c := range e.Control().Copies() {
-		e.Control().ResolveCopy(c.Dir, enginectl.KeptCopy)
+	for _, c := range e.Copies() {
+		e.ResolveCopy(c.Dir, engine.KeptCopy)
 	}
 	for _, name := range logs {
-		dir, err := e.Control().RemoveLog(name, reconcile.Unknown.Removal())
+		dir, err := e.RemoveLog(name, reconcile.Unknown.Removal())
 		if err != nil {
 			return err
 		}
@@ -129,20 +128,20 @@ func SetAsideUnknown(e *engine.Engine, logs []string, log *slog.Logger, why stri
 
 // PendingCopies returns the old copies that wait for their leaders' evidence. Those of one partition are ordered from
 // the oldest to the newest.
-func (m *Manager) PendingCopies() []reconcile.PendingCopy { return m.copies(enginectl.PendingCopy) }
+func (m *Manager) PendingCopies() []reconcile.PendingCopy { return m.copies(engine.PendingCopy) }
 
 // UnconfirmedCopies returns the old copies that are deleted once reconcile.Witnessed holds for them.
 func (m *Manager) UnconfirmedCopies() []reconcile.PendingCopy {
-	return m.copies(enginectl.UnconfirmedCopy)
+	return m.copies(engine.UnconfirmedCopy)
 }
 
 // TieredCopies returns the copies that wait for the bucket's evidence, and the means to read them.
-func (m *Manager) TieredCopies() ([]reconcile.PendingCopy, enginectl.CopyReader) {
-	return m.copies(enginectl.TieredCopy), m.engine.Control()
+func (m *Manager) TieredCopies() ([]reconcile.PendingCopy, *engine.Engine) {
+	return m.copies(engine.TieredCopy), m.engine
 }
 
-func (m *Manager) copies(state enginectl.CopyState) (all []reconcile.PendingCopy) {
-	for _, c := range m.engine.Control().Copies() {
+func (m *Manager) copies(state engine.CopyState) (all []reconcile.PendingCopy) {
+	for _, c := range m.engine.Copies() {
 		topic, n, ok := parseLogName(c.Log)
 		if t := m.Topic(topic); ok && t != nil && c.State == state {
 			all = append(all, reconcile.PendingCopy{Partition: decisions.Partition{Topic: t.ID, Index: int32(n)}, Copy: c})
@@ -152,14 +151,14 @@ func (m *Manager) copies(state enginectl.CopyState) (all []reconcile.PendingCopy
 }
 
 // ResolveCopy deletes a pending copy, or leaves it to the operator, as the evidence says.
-func (m *Manager) ResolveCopy(c enginectl.Copy, evidence reconcile.Evidence) {
-	log, tiered, to := m.notices.log, c.State == enginectl.TieredCopy, evidence.CopyState()
+func (m *Manager) ResolveCopy(c engine.Copy, evidence reconcile.Evidence) {
+	log, tiered, to := m.notices.log, c.State == engine.TieredCopy, evidence.CopyState()
 	switch {
 	case evidence == reconcile.InDoubt && tiered:
 		log.Warn("keeping an old copy, because the bucket's history lacks its last records; delete it when you no longer need it",
 			"partition", c.Log, "dir", c.Dir)
 		// The replicas cannot confirm the bucket's history, so no later evidence could delete this copy.
-		to = enginectl.KeptCopy
+		to = engine.KeptCopy
 	case evidence == reconcile.Missing && tiered:
 		log.Error("the bucket has lost records that an old copy on this broker has, so it is kept; "+
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir)
@@ -171,17 +170,17 @@ func (m *Manager) ResolveCopy(c enginectl.Copy, evidence reconcile.Evidence) {
 			"`streambus log dump --values` prints its records", "partition", c.Log, "dir", c.Dir, "high_watermark", c.Committed.End)
 	}
 	if evidence != reconcile.NoEvidence {
-		m.engine.Control().ResolveCopy(c.Dir, to)
+		m.engine.ResolveCopy(c.Dir, to)
 	}
 }
 
 // ExpireCopies deletes the copies whose records the topics' retention would have deleted by now (G7).
 func (m *Manager) ExpireCopies() {
-	control := m.engine.Control()
+	control := m.engine
 	for _, c := range control.Copies() {
 		retention, now := m.retentionOf(c), control.SteadyTime()
 		// With empty contents the check needs no I/O. Only a copy that passes it is read.
-		if !retention.Expired(c, enginectl.Contents{}, now) {
+		if !retention.Expired(c, engine.Contents{}, now) {
 			continue
 		}
 		contents, err := control.CopyContents(c.Dir)
@@ -189,18 +188,18 @@ func (m *Manager) ExpireCopies() {
 			m.notices.log.Warn("keeping an old copy, because it cannot be read", "partition", c.Log, "dir", c.Dir, "err", err)
 		} else if retention.Expired(c, contents, now) {
 			m.notices.log.Info("an old copy has outlived its topic's retention", "partition", c.Log, "dir", c.Dir, "records", contents.Records)
-			control.ResolveCopy(c.Dir, enginectl.NoCopy)
+			control.ResolveCopy(c.Dir, engine.NoCopy)
 		}
 	}
 }
 
 // DeleteNamedCopy carries out an operator's decision, which needs no evidence.
 func (m *Manager) DeleteNamedCopy(name string) (found bool, err error) {
-	for _, c := range m.engine.Control().Copies() {
+	for _, c := range m.engine.Copies() {
 		if path.Base(c.Dir) == name {
 			m.notices.log.Warn("deleting an old copy on an operator's request", "partition", c.Log, "dir", c.Dir, "bytes", c.Bytes,
 				"state", copyStates[c.State])
-			return true, m.engine.Control().DeleteCopy(c.Dir)
+			return true, m.engine.DeleteCopy(c.Dir)
 		}
 	}
 	return false, nil
@@ -215,7 +214,7 @@ func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
 // dropMatching is dropLogs for the partitions for which match returns true.
 func dropMatching(e *engine.Engine, match func(topic string, partition int) bool) error {
 	names := e.Names()
-	for _, c := range e.Control().Copies() {
+	for _, c := range e.Copies() {
 		names = append(names, c.Log)
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(matching(names, match))))

@@ -18,7 +18,7 @@ import (
 // from other methods of the same name.
 var destructive = map[string][]int{"Drop": {1}, "RemoveLog": {2}, "SetAside": {1}, "ResolveCopy": {2}, "ConfirmVerified": {0},
 	"Restart": {1, 3}, "RestartWith": {2}, "RestartAsLeader": {2}, "RestartAt": {1}, "Truncate": {1, 2},
-	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}, "Trim": {1}, "UpdateLogStart": {2}, "DeleteCopy": {1}}
+	"emptyAt": {1}, "NewRefill": {3}, "ResetLostLog": {1}, "Trim": {1}, "TrimAsync": {1}, "UpdateLogStart": {2}, "DeleteCopy": {1}}
 
 // gatedBy names the rule of package reconcile that permits a follower's method, if the same function has called it before.
 var gatedBy = map[string]string{"Truncate": "MayDiscard", "Restart": "MayDiscard", "UpdateLogStart": "MayTrim"}
@@ -32,7 +32,7 @@ var outsideTheGate = map[string]string{
 
 	"internal/replicas/partition/follower.go Truncate Truncate":            "it implements a gated call",
 	"internal/replicas/partition/follower.go Restart RestartWith":          "likewise",
-	"internal/replicas/partition/follower.go UpdateLogStart Trim":          "likewise",
+	"internal/replicas/partition/follower.go UpdateLogStart TrimAsync":     "likewise",
 	"internal/replicas/partition/receive.go Receive Restart":               "the log is empty",
 	"internal/replicas/partition/mirror.go AppendMirrored RestartAsLeader": "the log is empty, which the engine checks",
 	"internal/recovery/restore/logs.go append Restart":                     "a restore fills a new data directory",
@@ -59,7 +59,7 @@ var outsideTheGate = map[string]string{
 	"internal/replicas/partition/leader.go Trim Trim":        "it implements those",
 	"internal/replicas/partition/trim.go Trim Trim":          "likewise",
 	"internal/tier/leader.go observe Trim":                   "the quorum has committed that start offset",
-	"internal/tier/read.go Trim Trim":                        "it implements that",
+	"internal/tier/read.go Trim TrimAsync":                   "it implements that",
 	"internal/cluster/meta/log.go rewrite Trim":              "a snapshot in the same log replaces the records",
 
 	"cmd/streambus/log_salvage.go run ResetLostLog": "the log's directory is missing, which the engine checks",
@@ -107,8 +107,8 @@ func TestOnlyTheGateRemovesLogs(t *testing.T) {
 
 func TestBypassesAreFound(t *testing.T) {
 	const source = `package p
-		func direct() { replicalog.Of(log).Restart(0) }
-		func nested() { go func() { e.Control().RemoveLog(name, how) }() }
+		func direct() { log.Restart(0) }
+		func nested() { go func() { e.RemoveLog(name, how) }() }
 		func trims() { r.UpdateLogStart(epoch, at) }
 		func late() { r.Restart(epoch, at, nil); reconcile.MayDiscard(log, high, at) }
 		func gated() { if reconcile.MayTrim(log, at, high) { r.UpdateLogStart(epoch, at) } }

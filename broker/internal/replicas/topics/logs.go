@@ -58,7 +58,7 @@ func matching(names []string, match func(topic string, partition int) bool) []st
 // UnflushedAtCrash returns the topics that had relaxed durability when the broker crashed. Their settings may differ now.
 func UnflushedAtCrash(e *engine.Engine) map[string]bool {
 	found := map[string]bool{}
-	for _, name := range e.Control().UnflushedAtCrash() {
+	for _, name := range e.UnflushedAtCrash() {
 		if topic, _, ok := parseLogName(name); ok {
 			found[topic] = true
 		}

@@ -152,7 +152,7 @@ func (r *reconciler) apply(ctx context.Context, i *meta.Image) error {
 		before = nil
 	}
 	if r.restarts.Observe(i) {
-		r.engine.Control().MarkUnconfirmed()
+		r.engine.MarkUnconfirmed()
 	}
 
 	changed, err := reconcile.Image(ctx, r, r.store.Member(), r.replicas.Node, before, i)

@@ -13,7 +13,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // replicaManager opens and removes this broker's replicas, and gives them their roles from the metadata.
@@ -123,7 +122,7 @@ func (r *localReplica) Log() reconcile.LogState {
 
 // logState returns what an open log says about itself.
 func logState(p *partition.Partition) reconcile.LogState {
-	log, replica := p.Log(), replicalog.Of(p.Log())
+	log, replica := p.Log(), p.Log()
 	erased, _ := replica.Erased()
 	return reconcile.LogState{Open: true, Corrupt: len(log.Corruptions()) > 0, Start: log.StartOffset(), End: log.EndOffset(),
 		Suspect: replica.Suspect(), Diverged: replica.Diverged(), Erased: erased}

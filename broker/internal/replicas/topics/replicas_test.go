@@ -53,7 +53,7 @@ func TestReassignedWhileDown(t *testing.T) {
 	if err := errors.Join(err, r.Await(t.Context(), r.Store().Image().Index())); err != nil {
 		t.Fatal(err)
 	}
-	if all := r.reconciler.engine.Control().Copies(); len(all) != 1 || all[0].Log != "back-0" {
+	if all := r.reconciler.engine.Copies(); len(all) != 1 || all[0].Log != "back-0" {
 		t.Errorf("after the deletion of a topic, the copies are %+v", all)
 	}
 }

@@ -7,23 +7,23 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/setaside"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
-	"github.com/streambus/streambus/engine/enginectl"
+	"github.com/streambus/streambus/engine"
 )
 
-var copyStates = map[enginectl.CopyState]string{
-	enginectl.PendingCopy:     setaside.Pending,
-	enginectl.TieredCopy:      setaside.Pending,
-	enginectl.UnconfirmedCopy: setaside.Unconfirmed,
-	enginectl.KeptCopy:        setaside.Kept,
-	enginectl.LastCopy:        setaside.LastCopy,
+var copyStates = map[engine.CopyState]string{
+	engine.PendingCopy:     setaside.Pending,
+	engine.TieredCopy:      setaside.Pending,
+	engine.UnconfirmedCopy: setaside.Unconfirmed,
+	engine.KeptCopy:        setaside.Kept,
+	engine.LastCopy:        setaside.LastCopy,
 }
 
 // DescribeCopies carries out an action of package setaside.
 func (m *Manager) DescribeCopies(action string, names []string) (all []setaside.Copy) {
 	names = slices.Sorted(slices.Values(names))
-	for _, c := range m.engine.Control().Copies() {
+	for _, c := range m.engine.Copies() {
 		out := setaside.Copy{Name: path.Base(c.Dir), Path: c.Dir, Partition: c.Log, State: copyStates[c.State], Bytes: c.Bytes,
-			Since: c.Since, Expires: m.retentionOf(c).Expiry(c, enginectl.Contents{})}
+			Since: c.Since, Expires: m.retentionOf(c).Expiry(c, engine.Contents{})}
 		_, named := slices.BinarySearch(names, out.Name)
 		var err error
 		switch {
@@ -45,7 +45,7 @@ func (m *Manager) DescribeCopies(action string, names []string) (all []setaside.
 }
 
 func (m *Manager) inspectCopy(c *setaside.Copy) error {
-	sum, err := m.engine.Control().CopyContents(c.Path)
+	sum, err := m.engine.CopyContents(c.Path)
 	c.Start, c.End, c.Records, c.Corrupt = int64(sum.Start), int64(sum.End), sum.Records, sum.Corrupt
 	if !sum.Newest.IsZero() {
 		c.OldestMs, c.NewestMs = sum.Oldest.UnixMilli(), sum.Newest.UnixMilli()
@@ -54,7 +54,7 @@ func (m *Manager) inspectCopy(c *setaside.Copy) error {
 }
 
 // retentionOf returns the retention of a copy's partition. It is unlimited if the topic is unknown, or its replica is offline.
-func (m *Manager) retentionOf(c enginectl.Copy) reconcile.Retention {
+func (m *Manager) retentionOf(c engine.Copy) reconcile.Retention {
 	name, index, ok := parseLogName(c.Log)
 	t := m.Topic(name)
 	if !ok || t == nil || index >= len(t.slots) {

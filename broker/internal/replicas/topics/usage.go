@@ -11,7 +11,7 @@ func (c *Catalog) MostSegments() (topic string, most int) {
 		n := 0
 		for i := range int32(t.Partitions) {
 			if p, err := t.Partition(i); err == nil {
-				n += p.Log().Control().Segments()
+				n += p.Log().Segments()
 			}
 		}
 		if n > most {

@@ -38,7 +38,7 @@ func (m *Manager) Condemn(p decisions.Partition, v reconcile.Verdict) error {
 	if t == nil {
 		return ErrNoTopic
 	}
-	if err := m.reconciler.engine.Control().ReserveCopy(logName(t.Name, int(p.Index))); err != nil {
+	if err := m.reconciler.engine.ReserveCopy(logName(t.Name, int(p.Index))); err != nil {
 		return err
 	}
 	m.reconciler.replicas.withVerdicts(func(all reconcile.Verdicts) { all.Add(p, v) })

@@ -15,7 +15,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 )
 
 // A replica waits up to catchUpTimeout for the leader's role and high watermark, which an idle fetch delays.
@@ -33,7 +32,7 @@ func boundsOf(t *topics.Topic, p *partition.Partition, stepBytes int64) Bounds {
 	b.Stable = p.Log().Stable(p.HighWatermark())
 	b.High = p.HighWatermark()
 	b.StepEnd = func(from batch.Offset) batch.Offset {
-		log := replicalog.Of(p.Log())
+		log := p.Log()
 		rest := log.BytesFrom(from) - stepBytes
 		return from + 1 + batch.Offset(sort.Search(int(max(b.High-from, 0)), func(n int) bool {
 			return log.BytesFrom(from+1+batch.Offset(n)) <= rest
@@ -160,7 +159,7 @@ func (v *Verifier) caughtUp(ctx context.Context, r rpc.DigestRequest) *partition
 // compaction cannot overtake the request.
 func (v *Verifier) compute(ctx context.Context, log *engine.Log, r rpc.DigestRequest, read func(n int)) (engine.Digest, error) {
 	of := engine.DigestRange{From: r.From, To: r.To, Compacted: r.Compacted, Salt: r.Salt, Unstable: r.Unstable}
-	view, err := replicalog.Of(log).View(of, r.High)
+	view, err := log.View(of, r.High)
 	if err != nil {
 		return engine.Digest{}, err
 	}

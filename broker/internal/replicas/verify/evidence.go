@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/internal/backoff"
 )
 
@@ -75,7 +75,7 @@ func (c *Core) Answered(now time.Time, asked Inquiry, a rpc.Confirmation) (e rec
 		return reconcile.Missing, "", 0
 	case a.Confirmed && a.LacksUnconfirmed:
 		return reconcile.InDoubt, "", 0
-	case a.Confirmed && (a.Holds || asked.Committed == enginectl.Prefix{}):
+	case a.Confirmed && (a.Holds || asked.Committed == engine.Prefix{}):
 		return reconcile.Elsewhere, "", 0
 	case a.Confirmed:
 		a.Refusal = "the leader runs an older release, which cannot tell whether it has the copy's records"
@@ -133,7 +133,7 @@ func (c *Core) Confirm(now time.Time, r rpc.Replacement, local Witness) (a rpc.C
 
 	// The replicas agree, so the leader's log stands for all of them.
 	a.Confirmed = true
-	switch committed := enginectl.Prefix(r.Committed); {
+	switch committed := engine.Prefix(r.Committed); {
 	case partition.HoldsAll(local.Log, committed):
 		a.Holds = true
 	case partition.Holds(local.Log, committed):

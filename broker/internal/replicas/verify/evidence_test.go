@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // leaderLog has offsets [start, 100) of leader epoch 3.
@@ -68,12 +68,12 @@ func (p *pair) compare(r Result) bool {
 }
 
 // ask returns the evidence for the last of some copies, a second later.
-func (p *pair) ask(copies ...enginectl.Prefix) reconcile.Evidence {
+func (p *pair) ask(copies ...engine.Prefix) reconcile.Evidence {
 	p.now = p.now.Add(time.Second)
 	var pending []reconcile.PendingCopy
 	for n, committed := range copies {
 		pending = append(pending, reconcile.PendingCopy{Partition: decisions.Partition{Topic: meta.UUID{1}},
-			Copy: enginectl.Copy{Dir: string(rune('a' + n)), Committed: committed, Replaced: !p.reassigned}})
+			Copy: engine.Copy{Dir: string(rune('a' + n)), Committed: committed, Replaced: !p.reassigned}})
 	}
 	for _, x := range p.asker.Inquiries(p.now, pending) {
 		if x.Dir == pending[len(pending)-1].Dir {
@@ -90,33 +90,33 @@ func (p *pair) ask(copies ...enginectl.Prefix) reconcile.Evidence {
 
 // V7
 func TestEvidence(t *testing.T) {
-	held, others := enginectl.Prefix{End: 100, Epoch: 3}, inSync(1, 2, 3)
+	held, others := engine.Prefix{End: 100, Epoch: 3}, inSync(1, 2, 3)
 	catchingUp, unclean := inSync(1, 2, 4), inSync(1, 2, 3)
 	catchingUp.ISR, unclean.Epoch = ids(1, 2), 100_000
 	for name, x := range map[string]struct {
 		at     meta.Replicas
 		start  batch.Offset
-		copies []enginectl.Prefix
+		copies []engine.Prefix
 		result Result
 		want   reconcile.Evidence
 	}{
-		"the leader has the records":        {others, 0, []enginectl.Prefix{held}, agreed, reconcile.Elsewhere},
-		"its log is shorter":                {others, 0, []enginectl.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Missing},
-		"it has the unconfirmed ones too":   {others, 0, []enginectl.Prefix{{End: 90, Epoch: 3, Unconfirmed: 100, LastEpoch: 3}}, agreed, reconcile.Elsewhere},
-		"it lacks an unconfirmed one":       {others, 0, []enginectl.Prefix{{End: 90, Epoch: 3, Unconfirmed: 101, LastEpoch: 3}}, agreed, reconcile.InDoubt},
-		"they are of a later epoch":         {others, 0, []enginectl.Prefix{{End: 90, Epoch: 3, Unconfirmed: 95, LastEpoch: 4}}, agreed, reconcile.InDoubt},
-		"the copy knew of no commit":        {others, 0, []enginectl.Prefix{{Unconfirmed: 100, LastEpoch: 3}}, agreed, reconcile.Elsewhere},
-		"it has those of another epoch":     {others, 0, []enginectl.Prefix{{End: 50, Epoch: 4}}, agreed, reconcile.Missing},
-		"retention has deleted them":        {others, 50, []enginectl.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Elsewhere},
-		"retention has deleted some":        {others, 49, []enginectl.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Missing},
-		"an unclean election voided them":   {unclean, 0, []enginectl.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Missing},
-		"the only replica has read them":    {inSync(1), 0, []enginectl.Prefix{held}, Result{Groups: [][]int32{{1}}}, reconcile.Elsewhere},
-		"most replicas are corrupt":         {others, 0, []enginectl.Prefix{held}, Result{Groups: [][]int32{{1}}, Corrupt: ids(2, 3)}, reconcile.NoEvidence},
-		"the replicas differ":               {others, 0, []enginectl.Prefix{held}, Result{Groups: [][]int32{{1, 2}, {3}}}, reconcile.NoEvidence},
-		"the new replica is in sync":        {inSync(1, 2, 4), 0, []enginectl.Prefix{held}, Result{Groups: [][]int32{{1, 2, 4}}}, reconcile.Elsewhere},
-		"it was not compared":               {inSync(1, 2, 4), 0, []enginectl.Prefix{held}, Result{Groups: [][]int32{{1, 2}}}, reconcile.NoEvidence},
-		"it is catching up":                 {catchingUp, 0, []enginectl.Prefix{held}, Result{Groups: [][]int32{{1, 2}}}, reconcile.NoEvidence},
-		"a later copy does not wait for it": {catchingUp, 0, []enginectl.Prefix{held, held}, Result{Groups: [][]int32{{1, 2}}}, reconcile.Elsewhere},
+		"the leader has the records":        {others, 0, []engine.Prefix{held}, agreed, reconcile.Elsewhere},
+		"its log is shorter":                {others, 0, []engine.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Missing},
+		"it has the unconfirmed ones too":   {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 100, LastEpoch: 3}}, agreed, reconcile.Elsewhere},
+		"it lacks an unconfirmed one":       {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 101, LastEpoch: 3}}, agreed, reconcile.InDoubt},
+		"they are of a later epoch":         {others, 0, []engine.Prefix{{End: 90, Epoch: 3, Unconfirmed: 95, LastEpoch: 4}}, agreed, reconcile.InDoubt},
+		"the copy knew of no commit":        {others, 0, []engine.Prefix{{Unconfirmed: 100, LastEpoch: 3}}, agreed, reconcile.Elsewhere},
+		"it has those of another epoch":     {others, 0, []engine.Prefix{{End: 50, Epoch: 4}}, agreed, reconcile.Missing},
+		"retention has deleted them":        {others, 50, []engine.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Elsewhere},
+		"retention has deleted some":        {others, 49, []engine.Prefix{{End: 50, Epoch: 2}}, agreed, reconcile.Missing},
+		"an unclean election voided them":   {unclean, 0, []engine.Prefix{{End: 101, Epoch: 3}}, agreed, reconcile.Missing},
+		"the only replica has read them":    {inSync(1), 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1}}}, reconcile.Elsewhere},
+		"most replicas are corrupt":         {others, 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1}}, Corrupt: ids(2, 3)}, reconcile.NoEvidence},
+		"the replicas differ":               {others, 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1, 2}, {3}}}, reconcile.NoEvidence},
+		"the new replica is in sync":        {inSync(1, 2, 4), 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1, 2, 4}}}, reconcile.Elsewhere},
+		"it was not compared":               {inSync(1, 2, 4), 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1, 2}}}, reconcile.NoEvidence},
+		"it is catching up":                 {catchingUp, 0, []engine.Prefix{held}, Result{Groups: [][]int32{{1, 2}}}, reconcile.NoEvidence},
+		"a later copy does not wait for it": {catchingUp, 0, []engine.Prefix{held, held}, Result{Groups: [][]int32{{1, 2}}}, reconcile.Elsewhere},
 	} {
 		p := newPair(t, x.at)
 		p.log.start = x.start
@@ -135,13 +135,13 @@ func TestMoveIsReadOnce(t *testing.T) {
 	for name, x := range map[string]struct {
 		removed   int32
 		delay     time.Duration
-		committed enginectl.Prefix
+		committed engine.Prefix
 		want      reconcile.Evidence
 	}{
-		"at once":                   {4, 0, enginectl.Prefix{End: 100, Epoch: 3}, reconcile.Elsewhere},
-		"with more records":         {4, 0, enginectl.Prefix{End: 101, Epoch: 3}, reconcile.Missing},
-		"after an outage":           {4, proofLifetime, enginectl.Prefix{End: 100, Epoch: 3}, reconcile.NoEvidence},
-		"another replica has moved": {3, 0, enginectl.Prefix{End: 100, Epoch: 3}, reconcile.NoEvidence},
+		"at once":                   {4, 0, engine.Prefix{End: 100, Epoch: 3}, reconcile.Elsewhere},
+		"with more records":         {4, 0, engine.Prefix{End: 101, Epoch: 3}, reconcile.Missing},
+		"after an outage":           {4, proofLifetime, engine.Prefix{End: 100, Epoch: 3}, reconcile.NoEvidence},
+		"another replica has moved": {3, 0, engine.Prefix{End: 100, Epoch: 3}, reconcile.NoEvidence},
 	} {
 		moving, after := inSync(1, 2, x.removed), inSync(1, 2)
 		moving.Removing, after.Epoch, after.PartitionEpoch = ids(x.removed), moving.Epoch+1, 1
@@ -159,7 +159,7 @@ func TestMoveIsReadOnce(t *testing.T) {
 
 func TestOlderLeaderProvesNothing(t *testing.T) {
 	p := newPair(t, inSync(1, 2, 4))
-	pending := reconcile.PendingCopy{Partition: decisions.Partition{Topic: meta.UUID{1}}, Copy: enginectl.Copy{Committed: enginectl.Prefix{End: 1}}}
+	pending := reconcile.PendingCopy{Partition: decisions.Partition{Topic: meta.UUID{1}}, Copy: engine.Copy{Committed: engine.Prefix{End: 1}}}
 	x := p.asker.Inquiries(p.now, []reconcile.PendingCopy{pending})[0]
 	if evidence, refusal, _ := p.asker.Answered(p.now, x, rpc.Confirmation{Confirmed: true}); evidence != reconcile.NoEvidence || refusal == "" {
 		t.Errorf("evidence %d, refusal %q", evidence, refusal)
@@ -192,7 +192,7 @@ func TestOutvotedOnceADay(t *testing.T) {
 
 // V7: the disk may have no room for the new replica until the old copy is gone.
 func TestReassignedCopyDoesNotWaitForAReplicaThatReturns(t *testing.T) {
-	at, held := inSync(1, 2, 4), enginectl.Prefix{End: 100, Epoch: 3}
+	at, held := inSync(1, 2, 4), engine.Prefix{End: 100, Epoch: 3}
 	at.ISR = ids(1, 2)
 	p := newPair(t, at)
 	p.reassigned = true
@@ -214,7 +214,7 @@ func TestOnlyAnIntactLeaderConfirms(t *testing.T) {
 		"has another epoch": func(w *Witness) { w.Role.Epoch++ },
 		"is offline":        func(w *Witness) { *w = Witness{} },
 	} {
-		p, held := newPair(t, inSync(1, 2, 3)), enginectl.Prefix{End: 100, Epoch: 3}
+		p, held := newPair(t, inSync(1, 2, 3)), engine.Prefix{End: 100, Epoch: 3}
 		p.ask(held)
 		p.compare(agreed)
 		p.harm = harm

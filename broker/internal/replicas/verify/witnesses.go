@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
-	"github.com/streambus/streambus/engine/enginectl"
+	"github.com/streambus/streambus/engine"
 )
 
 // runWitnesses deletes the unconfirmed copies that are reconcile.Witnessed, until ctx ends. A replica that has left the ISR never
@@ -21,7 +21,7 @@ func (v *Verifier) runWitnesses(ctx context.Context) {
 		ticks = map[string]uint{}
 		for _, c := range v.o.Topics.UnconfirmedCopies() {
 			ticks[c.Dir] = before[c.Dir] + 1
-			if bits.OnesCount(ticks[c.Dir]) == 1 && c.Committed.Epoch != enginectl.UnknownEpoch {
+			if bits.OnesCount(ticks[c.Dir]) == 1 && c.Committed.Epoch != engine.UnknownEpoch {
 				v.askWitnesses(ctx, c, unreachable)
 			}
 		}

@@ -22,7 +22,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -49,7 +48,7 @@ var codes = []struct {
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},
 	{engine.ErrTooLarge, wire.CodeMessageTooLarge},
 	{engine.ErrOutOfOrderSequence, wire.CodeOutOfOrderSequenceNumber},
-	{enginectl.ErrUnknownSequence, wire.CodeOutOfOrderSequenceNumber},
+	{engine.ErrUnknownSequence, wire.CodeOutOfOrderSequenceNumber},
 	{engine.ErrFencedProducer, wire.CodeInvalidProducerEpoch},
 	{engine.ErrFencedCoordinator, wire.CodeTransactionCoordinatorFenced},
 	{engine.ErrInvalidTxnState, wire.CodeInvalidTxnState},

@@ -11,7 +11,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/tier"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl/replicalog"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -193,7 +192,7 @@ func (f *pendingFetch) readLocal(t *topics.Topic, p *partition.Partition, from, 
 	out *wire.FetchResponsePartition) (engine.Span, error) {
 	// Avoid reading a batch that is known not to fit.
 	if f.spans.bytes > 0 {
-		if size := replicalog.Of(p.Log()).Oversized(from, upper, fits); size > 0 {
+		if size := p.Log().Oversized(from, upper, fits); size > 0 {
 			f.leaveOut(size, fits)
 			return engine.Span{}, nil
 		}
@@ -264,7 +263,7 @@ func (f *pendingFetch) prefetch(i, j int) {
 				upper = stable
 			}
 			from, fits := batch.Offset(in.FetchOffset), min(int(in.PartitionMaxBytes), left)
-			if size := replicalog.Of(p.Log()).Oversized(from, upper, fits); size == 0 {
+			if size := p.Log().Oversized(from, upper, fits); size == 0 {
 				left -= p.Log().Prefetch(from, upper, fits)
 			} else if f.fills(size, left) {
 				return

@@ -8,7 +8,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -66,7 +65,7 @@ func (r *request) remembersProducer(topic string, p *partition.Partition, b batc
 	}
 
 	// An older producer is remembered if the log has never forgotten any producer.
-	pools, unknown := p.Log().Control().ProducerPools(id)
+	pools, unknown := p.Log().ProducerPools(id)
 	return unknown && pools[0].Used <= maxCountedProducers && knowsAllProducers(p.Log(), kept)
 }
 
@@ -98,7 +97,7 @@ func knowsAllProducers(log *engine.Log, kept func(batch.ProducerID) bool) bool {
 func (a *ack) recordResult(err error) error {
 	var result inflight.Result
 	if err != nil {
-		result = inflight.Result{Code: produceCode(a.p.s, err), UnknownSequence: errors.Is(err, enginectl.ErrUnknownSequence)}
+		result = inflight.Result{Code: produceCode(a.p.s, err), UnknownSequence: errors.Is(err, engine.ErrUnknownSequence)}
 	}
 	if code := a.arrival.Record(result); code != result.Code {
 		return predecessorError(code)

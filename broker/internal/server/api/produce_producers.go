@@ -10,7 +10,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/base/memory"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // ProducerBytes estimates the memory of one producer in one partition.
@@ -31,7 +30,7 @@ func admitProducer(r *request, log *engine.Log, b batch.Batch) error {
 	if b.BaseSequence() != 0 || b.ProducerID() == batch.NoProducerID {
 		return nil
 	}
-	pools, isNew := log.Control().ProducerPools(b.ProducerID())
+	pools, isNew := log.ProducerPools(b.ProducerID())
 	if !isNew {
 		return nil
 	}
@@ -75,7 +74,7 @@ func (x *newProducers) rotate(now time.Time) {
 }
 
 // admit counts a new producer of a holder, if its partition's pool admits it. The caller holds mu.
-func (x *newProducers) admit(holder string, p enginectl.ProducerPool) bool {
+func (x *newProducers) admit(holder string, p engine.ProducerPool) bool {
 	ok := fair.Admits(x.held(holder), p.Used, 1, p.Limit)
 	if ok {
 		x.current.Add(holder, 1)

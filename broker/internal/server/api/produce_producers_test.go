@@ -5,12 +5,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 func TestFloodOfProducersLeavesRoomForOthers(t *testing.T) {
 	var x newProducers
-	now, pool := time.Now(), enginectl.ProducerPool{Limit: 1000}
+	now, pool := time.Now(), engine.ProducerPool{Limit: 1000}
 	add := func(holder string) (n int) {
 		x.rotate(now)
 		for ; n < 10_000; n++ {

@@ -32,7 +32,7 @@ const (
 type Budget struct {
 	capacity         meta.Capacity
 	segments         func() int                          // counts the open segments
-	scarce           func() bool                         // see enginectl.Engine.SegmentsScarce
+	scarce           func() bool                         // see engine.Engine.SegmentsScarce
 	largest          func() (topic string, segments int) // finds the topic with the most
 	free             func() int                          // counts the descriptors that the process could still open
 	logger           *slog.Logger
@@ -46,7 +46,7 @@ type Budget struct {
 
 // New returns the Budget of an engine. largest finds the topic with the most segments, once clients are served.
 func New(capacity meta.Capacity, e *engine.Engine, largest func() (topic string, segments int), logger *slog.Logger) *Budget {
-	return &Budget{capacity: capacity, segments: e.OpenSegments, scarce: e.Control().SegmentsScarce, largest: largest, free: freeDescriptors,
+	return &Budget{capacity: capacity, segments: e.OpenSegments, scarce: e.SegmentsScarce, largest: largest, free: freeDescriptors,
 		logger: logger}
 }
 

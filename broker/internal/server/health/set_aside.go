@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/streambus/streambus/engine/enginectl"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
 )
@@ -19,33 +19,33 @@ const pendingGrace = time.Minute
 const noticeBytes = 1 << 30
 
 // setAsideProblems describes what set-aside/ holds.
-func setAsideProblems(copies []enginectl.Copy, now time.Time) (all []problem.Problem) {
-	names, bytes := map[enginectl.CopyState][]string{}, int64(0)
+func setAsideProblems(copies []engine.Copy, now time.Time) (all []problem.Problem) {
+	names, bytes := map[engine.CopyState][]string{}, int64(0)
 	for _, c := range copies {
 		bytes += c.Bytes
 		if !c.State.Unresolved() || now.Sub(c.Since).Abs() >= pendingGrace {
 			names[c.State] = append(names[c.State], path.Base(c.Dir))
 		}
 	}
-	if last := names[enginectl.LastCopy]; len(last) > 0 {
+	if last := names[engine.LastCopy]; len(last) > 0 {
 		all = append(all, problem.Problem{Code: problem.RecordsSetAside, Message: "set-aside/ has the last copy of committed records " +
 			"that the replicas lack, in " + text.Abridge(last, 5, ", ") + "; save them with `streambus log dump --values` before you delete it"})
 	}
-	others := len(names[enginectl.PendingCopy]) + len(names[enginectl.TieredCopy]) + len(names[enginectl.KeptCopy])
-	if others+len(names[enginectl.UnconfirmedCopy]) == 0 {
+	others := len(names[engine.PendingCopy]) + len(names[engine.TieredCopy]) + len(names[engine.KeptCopy])
+	if others+len(names[engine.UnconfirmedCopy]) == 0 {
 		return all
 	}
 	parts := []string{fmt.Sprintf("set-aside/ in the data directory takes %s", humanize.Bytes(bytes))}
-	if pending := names[enginectl.PendingCopy]; len(pending) > 0 {
+	if pending := names[engine.PendingCopy]; len(pending) > 0 {
 		parts = append(parts, "the broker deletes "+text.Abridge(pending, 5, ", ")+" once the other replicas are in sync and verified")
 	}
-	if tiered := names[enginectl.TieredCopy]; len(tiered) > 0 {
+	if tiered := names[engine.TieredCopy]; len(tiered) > 0 {
 		parts = append(parts, "the broker deletes "+text.Abridge(tiered, 5, ", ")+" once it has confirmed the records in the bucket")
 	}
-	if kept := names[enginectl.KeptCopy]; len(kept) > 0 {
+	if kept := names[engine.KeptCopy]; len(kept) > 0 {
 		parts = append(parts, "delete "+text.Abridge(kept, 5, ", ")+" when you no longer need the old records")
 	}
-	if unconfirmed := names[enginectl.UnconfirmedCopy]; len(unconfirmed) > 0 {
+	if unconfirmed := names[engine.UnconfirmedCopy]; len(unconfirmed) > 0 {
 		parts = append(parts, "the broker keeps the unconfirmed records in "+text.Abridge(unconfirmed, 5, ", ")+
 			" as long as their topics' retention would")
 	}

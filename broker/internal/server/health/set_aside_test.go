@@ -6,23 +6,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/engine/enginectl"
+	"github.com/streambus/streambus/engine"
 )
 
 func TestSetAsideProblems(t *testing.T) {
 	now := time.Now()
 	for _, x := range []struct {
-		state enginectl.CopyState
+		state engine.CopyState
 		age   time.Duration
 		codes int
 		want  string
 	}{
-		{enginectl.PendingCopy, time.Second, 0, ""},
-		{enginectl.PendingCopy, pendingGrace, 1, "takes 2.0 KiB; the broker deletes orders-0.1 once"},
-		{enginectl.KeptCopy, 0, 1, "takes 2.0 KiB; delete orders-0.1 when"},
-		{enginectl.LastCopy, 0, 1, "records_set_aside set-aside/ has the last copy"},
+		{engine.PendingCopy, time.Second, 0, ""},
+		{engine.PendingCopy, pendingGrace, 1, "takes 2.0 KiB; the broker deletes orders-0.1 once"},
+		{engine.KeptCopy, 0, 1, "takes 2.0 KiB; delete orders-0.1 when"},
+		{engine.LastCopy, 0, 1, "records_set_aside set-aside/ has the last copy"},
 	} {
-		got := setAsideProblems([]enginectl.Copy{{Dir: "/d/set-aside/orders-0.1", State: x.state, Bytes: 2048, Since: now.Add(-x.age)}}, now)
+		got := setAsideProblems([]engine.Copy{{Dir: "/d/set-aside/orders-0.1", State: x.state, Bytes: 2048, Since: now.Add(-x.age)}}, now)
 		if len(got) != x.codes || !strings.Contains(fmt.Sprint(got), x.want) {
 			t.Errorf("%+v: %v", x, got)
 		}
@@ -30,11 +30,11 @@ func TestSetAsideProblems(t *testing.T) {
 }
 
 func TestOnlySmallUnconfirmedCopiesNeedNoOperator(t *testing.T) {
-	small := enginectl.Copy{State: enginectl.UnconfirmedCopy, Bytes: 2048}
-	for second, want := range map[enginectl.Copy]bool{
-		small: true, {State: enginectl.UnconfirmedCopy, Bytes: noticeBytes}: false, {State: enginectl.KeptCopy}: false,
+	small := engine.Copy{State: engine.UnconfirmedCopy, Bytes: 2048}
+	for second, want := range map[engine.Copy]bool{
+		small: true, {State: engine.UnconfirmedCopy, Bytes: noticeBytes}: false, {State: engine.KeptCopy}: false,
 	} {
-		if got := setAsideProblems([]enginectl.Copy{small, second}, time.Now()); len(got) != 1 || got[0].Notice != want {
+		if got := setAsideProblems([]engine.Copy{small, second}, time.Now()); len(got) != 1 || got[0].Notice != want {
 			t.Errorf("with %+v: %+v", second, got)
 		}
 	}

@@ -17,7 +17,7 @@ type storage struct{ e *engine.Engine }
 // Problems implements problem.Reporter.
 func (s storage) Problems() []problem.Problem {
 	e := s.e
-	all := slices.Concat(setAsideProblems(e.Control().Copies(), time.Now()), skewProblems(e.Clock().Wall(), e.Control().MajorityTime()),
+	all := slices.Concat(setAsideProblems(e.Copies(), time.Now()), skewProblems(e.Clock().Wall(), e.MajorityTime()),
 		retentionProblems(e.Clock().Jump(), e.Shortages()), diskLimitProblems(e.DiskStatus()))
 	if pending := e.Flushing(); pending > stallThreshold {
 		all = append(all, problem.Problem{Code: problem.DiskHangs,

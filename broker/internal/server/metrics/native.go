@@ -167,7 +167,7 @@ func (e *emitter) capacity(r *Sources, local replicaStats) {
 	report("segments", int64(r.Engine.OpenSegments()), int64(r.Capacity.Segments()))
 	mappings, mapBudget := disk.MapBudget()
 	report("mappings", mappings, mapBudget)
-	producers := r.Engine.Control().ProducerPool()
+	producers := r.Engine.ProducerPool()
 	report("producers", producers.Used, producers.Limit)
 	s := r.State
 	report("state_bytes", s.Used(), s.Limit)

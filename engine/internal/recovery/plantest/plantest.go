@@ -15,12 +15,12 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/enginectl"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/setaside"
 )
 
 // Prediction is a plan, and what the files must look like after it.
@@ -81,7 +81,7 @@ func (p *Prediction) record(dir string) error {
 		return nil
 	}
 	// The engine resumes the interrupted deletion of an old copy in the background, so its files may be gone at any time.
-	if k, ok, _ := (logdir.Dir{FS: p.fs, Path: dir}).ReadKeep(); ok && p.Refusal == nil && enginectl.CopyState(k.State) == enginectl.NoCopy &&
+	if k, ok, _ := (logdir.Dir{FS: p.fs, Path: dir}).ReadKeep(); ok && p.Refusal == nil && setaside.CopyState(k.State) == setaside.NoCopy &&
 		path.Dir(dir) == path.Join(p.dir, logdir.SetAsideDir) {
 		return nil
 	}

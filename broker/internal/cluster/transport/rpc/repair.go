@@ -17,7 +17,7 @@ func (InspectReplica) message() {}
 func (ReplicaReport) message()  {}
 func (Transfer) message()       {}
 
-// FetchRange asks any replica for its batches of offsets [From, End): see replicalog.Log.Salvage.
+// FetchRange asks any replica for its batches of offsets [From, End): see engine.Log.Salvage.
 type FetchRange struct {
 	Topic meta.UUID    `json:"Topic"`
 	Index int32        `json:"Index"`
@@ -39,7 +39,7 @@ type ReplicaReport struct {
 	End      batch.Offset `json:"End"`
 }
 
-// Prefix is an enginectl.Prefix.
+// Prefix is an engine.Prefix.
 type Prefix struct {
 	End         batch.Offset `json:"End"`
 	Epoch       batch.Epoch  `json:"Epoch"`

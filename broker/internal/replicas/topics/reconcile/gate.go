@@ -5,7 +5,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/engine/enginectl"
+	"github.com/streambus/streambus/engine"
 )
 
 // The gate decides whether a broker may remove its log of a partition, and what becomes of the records. Each Cause has one
@@ -25,7 +25,7 @@ import (
 //	G2  A member of the ISR keeps its log. An eligible leader replica keeps it too, unless it could otherwise never rejoin, and
 //	    its replacement is Replacing until it has caught up. The one exception in the ISR is a new leader that is behind the
 //	    bucket.
-//	G3  A log is replaced only if the disk has space for it and for its old copy (enginectl.Engine.ReserveCopy).
+//	G3  A log is replaced only if the disk has space for it and for its old copy (engine.Engine.ReserveCopy).
 //	G4  A log that may have caught up is replaced only before it fetches in a leader epoch. Otherwise the leader could add the
 //	    empty replacement to the ISR. Another replica's departure may have begun the epoch of a Verdict.
 //	G5  The copy of a log that gave way to the bucket is deleted only on the bucket's evidence. The pointer in the metadata does not
@@ -35,7 +35,7 @@ import (
 //	G7  Records that may have been acknowledged are deleted only once two other replicas show that the ISR has all committed
 //	    ones, or once the topic's retention would have deleted them.
 
-// Evidence is what another broker has shown about the records that a log knows to be committed. For an enginectl.TieredCopy,
+// Evidence is what another broker has shown about the records that a log knows to be committed. For an engine.TieredCopy,
 // the bucket takes the place of the leader and the replicas.
 type Evidence uint8
 
@@ -48,22 +48,22 @@ const (
 )
 
 // CopyState returns the state that a pending copy gets with this evidence (G1).
-func (e Evidence) CopyState() enginectl.CopyState {
+func (e Evidence) CopyState() engine.CopyState {
 	switch e {
 	case Elsewhere:
-		return enginectl.NoCopy
+		return engine.NoCopy
 	case Missing:
-		return enginectl.LastCopy
+		return engine.LastCopy
 	case InDoubt:
-		return enginectl.UnconfirmedCopy
+		return engine.UnconfirmedCopy
 	}
-	return enginectl.PendingCopy
+	return engine.PendingCopy
 }
 
 // PendingCopy is an old copy of a local replica that waits for Evidence.
 type PendingCopy struct {
 	decisions.Partition
-	enginectl.Copy
+	engine.Copy
 }
 
 // Cause is why a broker removes a log. If several apply, the first in this list counts. That is the one that treats the
@@ -164,20 +164,20 @@ var rules = [...]rule{
 func (c Cause) Reason() string { return rules[c].reason }
 
 // Removal returns how a log that has records is removed for this cause.
-func (c Cause) Removal() enginectl.Removal {
+func (c Cause) Removal() engine.Removal {
 	if rules[c].upTo == needed {
-		return enginectl.Removal{Copy: enginectl.TieredCopy}
+		return engine.Removal{Copy: engine.TieredCopy}
 	}
-	how := enginectl.Removal{Copy: enginectl.PendingCopy, Replaced: rules[c].upTo != unassigned}
+	how := engine.Removal{Copy: engine.PendingCopy, Replaced: rules[c].upTo != unassigned}
 	if rules[c].kept {
-		how.Copy = enginectl.KeptCopy
+		how.Copy = engine.KeptCopy
 	}
 	return how
 }
 
 // Removal is the gate's permission to remove a log.
 type Removal struct {
-	enginectl.Removal
+	engine.Removal
 	Cause Cause
 }
 
@@ -190,7 +190,7 @@ func gate(f facts) (r Removal, ok bool) {
 		r = Removal{c.Removal(), c}
 		// An empty log that is not replaced leaves no copy.
 		if f.Open && f.Start == f.End && !r.Replaced {
-			r.Copy = enginectl.NoCopy
+			r.Copy = engine.NoCopy
 		}
 		return r, true
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 const afterUnclean = 100_000
@@ -84,19 +83,19 @@ func TestGate(t *testing.T) {
 		log          LogState
 		verdict      Verdict
 		cause        Cause
-		copy         enginectl.CopyState
+		copy         engine.CopyState
 		evenEligible bool
 	}{
-		"abandoned":                     {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, enginectl.KeptCopy, false},
-		"diverged":                      {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, enginectl.KeptCopy, true},
-		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt}, Diverged, enginectl.KeptCopy, true},
-		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted}, Outvoted, enginectl.KeptCopy, false},
-		"stale":                         {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, enginectl.PendingCopy, true},
-		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt}, Stale, enginectl.PendingCopy, true},
-		"voided, with compaction off":   {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, enginectl.PendingCopy, false},
-		"unsynced under an old leader":  {LogState{Open: true, Compact: true, Syncing: true, OldLeader: true}, Verdict{}, Unsynced, enginectl.PendingCopy, false},
-		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
-		"it does not open":              {LogState{}, Verdict{Cause: Corrupt}, Corrupt, enginectl.PendingCopy, false},
+		"abandoned":                     {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, engine.KeptCopy, false},
+		"diverged":                      {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, engine.KeptCopy, true},
+		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt}, Diverged, engine.KeptCopy, true},
+		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted}, Outvoted, engine.KeptCopy, false},
+		"stale":                         {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, engine.PendingCopy, true},
+		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt}, Stale, engine.PendingCopy, true},
+		"voided, with compaction off":   {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, engine.PendingCopy, false},
+		"unsynced under an old leader":  {LogState{Open: true, Compact: true, Syncing: true, OldLeader: true}, Verdict{}, Unsynced, engine.PendingCopy, false},
+		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
+		"it does not open":              {LogState{}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
 		"likewise, without a verdict":   {log: LogState{}},
 		"corrupt, without a verdict":    {log: LogState{Open: true, Corrupt: true}},
 		"repaired since the verdict":    {log: LogState{Open: true}, verdict: Verdict{Cause: Corrupt}},
@@ -110,9 +109,9 @@ func TestGate(t *testing.T) {
 			var want Removal
 			switch {
 			case standing == "unassigned":
-				want = Removal{enginectl.Removal{Copy: enginectl.PendingCopy}, Reassigned}
+				want = Removal{engine.Removal{Copy: engine.PendingCopy}, Reassigned}
 			case x.cause != 0 && (standing == "out of sync" || (standing == "eligible" && x.evenEligible)):
-				want = Removal{enginectl.Removal{Copy: x.copy, Replaced: true}, x.cause}
+				want = Removal{engine.Removal{Copy: x.copy, Replaced: true}, x.cause}
 			}
 			at.Epoch = afterUnclean
 			r := replicaWith(x.log, x.verdict)
@@ -140,7 +139,7 @@ func TestGate(t *testing.T) {
 
 func TestEmptyLogNeedsNoEvidence(t *testing.T) {
 	r := replicaWith(LogState{Open: true, Start: 50}, Verdict{})
-	if _, _ = Partition(r, 1, standings["unassigned"], 1, nil); len(r.removed) != 1 || r.removed[0].Copy != enginectl.NoCopy {
+	if _, _ = Partition(r, 1, standings["unassigned"], 1, nil); len(r.removed) != 1 || r.removed[0].Copy != engine.NoCopy {
 		t.Errorf("%+v", r.removed)
 	}
 }
@@ -185,8 +184,8 @@ func TestLogGivesWayToTheBucket(t *testing.T) {
 		log  LogState
 		want Removal
 	}{
-		{LogState{Open: true, End: 50}, Removal{enginectl.Removal{Copy: enginectl.TieredCopy}, BehindBucket}},
-		{LogState{Open: true, End: 50, Compact: true}, Removal{enginectl.Removal{Copy: enginectl.TieredCopy}, Redownloaded}},
+		{LogState{Open: true, End: 50}, Removal{engine.Removal{Copy: engine.TieredCopy}, BehindBucket}},
+		{LogState{Open: true, End: 50, Compact: true}, Removal{engine.Removal{Copy: engine.TieredCopy}, Redownloaded}},
 		{LogState{Open: true, Start: 50, End: 50, Compact: true}, Removal{Cause: Redownloaded}},
 	} {
 		if got := ForBucket(x.log); got != x.want {

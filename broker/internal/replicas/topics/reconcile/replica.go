@@ -16,7 +16,7 @@ type Replica interface {
 
 	// Open opens or creates the log.
 	Open(role partition.Role) error
-	// Remove stops fetching, closes the replica and removes its log (enginectl.Engine.RemoveLog), if it has one. After an error
+	// Remove stops fetching, closes the replica and removes its log (engine.Engine.RemoveLog), if it has one. After an error
 	// the replica is as open as it was.
 	Remove(Removal) error
 

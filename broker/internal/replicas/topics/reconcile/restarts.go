@@ -8,7 +8,7 @@ import (
 
 // Restarts notices that brokers have restarted. A leader lacks acknowledged records only if a broker has come back without
 // them, as from a snapshot, and a broker registers before it leads. So a replica's records above its high watermark are
-// unconfirmed from then on (enginectl.Engine.MarkUnconfirmed), while an ordinary failover may truncate them without a copy.
+// unconfirmed from then on (engine.Engine.MarkUnconfirmed), while an ordinary failover may truncate them without a copy.
 type Restarts struct{ epochs map[int32]int64 }
 
 // Observe reports whether the registrations differ from those of the last image that it saw. Any broker counts, and so does

@@ -13,7 +13,7 @@ type LogState struct {
 	Corrupt bool // it has corrupt records, or does not open for that reason
 
 	Start, End batch.Offset
-	Suspect    bool // see replicalog.Log.Suspect
+	Suspect    bool // see engine.Log.Suspect
 	Diverged   bool // see engine.Engine.MarkDiverged
 	Erased     engine.Erased
 	Compact    bool // its topic's cleanup.policy includes compact
@@ -29,7 +29,7 @@ func (l LogState) compacted() bool {
 }
 
 // State is how far a replica's log can be trusted. Elections, the broker's health report and its log messages all use
-// it. Joining the ISR makes a replica Intact unless it is Damaged (replicalog.Log.ConfirmComplete).
+// it. Joining the ISR makes a replica Intact unless it is Damaged (engine.Log.ConfirmComplete).
 type State uint8
 
 // The states, from the best to the worst.

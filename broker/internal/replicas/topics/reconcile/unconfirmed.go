@@ -5,11 +5,11 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
-// This file has the two rules by which the gate deletes an enginectl.UnconfirmedCopy (G7).
+// This file has the two rules by which the gate deletes an engine.UnconfirmedCopy (G7).
 
 // Witnessed reports whether the ISR has every committed record of leader epoch first or later. others are the memberships of
 // the replicas on other brokers, and current is the partition's leader epoch.
@@ -36,8 +36,8 @@ type Retention struct {
 
 // Expiry returns the earliest time at which a copy expires, or zero if it never does. Retention deletes whole segments, so a
 // record may outlive retention.ms by segment.ms. With zero contents, the result is a lower bound.
-func (r Retention) Expiry(c enginectl.Copy, contents enginectl.Contents) time.Time {
-	if c.State != enginectl.UnconfirmedCopy || c.Since.IsZero() || r.Time == 0 {
+func (r Retention) Expiry(c engine.Copy, contents engine.Contents) time.Time {
+	if c.State != engine.UnconfirmedCopy || c.Since.IsZero() || r.Time == 0 {
 		return time.Time{}
 	}
 	newest := c.Since
@@ -48,7 +48,7 @@ func (r Retention) Expiry(c enginectl.Copy, contents enginectl.Contents) time.Ti
 }
 
 // Expired reports whether the time of Expiry has passed, and retention has also removed the copy's offsets from the replica.
-func (r Retention) Expired(c enginectl.Copy, contents enginectl.Contents, now time.Time) bool {
+func (r Retention) Expired(c engine.Copy, contents engine.Contents, now time.Time) bool {
 	expiry := r.Expiry(c, contents)
 	return !expiry.IsZero() && now.After(expiry) && r.Start >= min(r.End, contents.End)
 }

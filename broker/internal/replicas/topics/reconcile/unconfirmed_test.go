@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/enginectl"
 )
 
 // membershipAfter returns the membership of a replica that has seen a role in each of some leader epochs. It was outside the ISR
@@ -36,7 +36,7 @@ func TestWitnessed(t *testing.T) {
 		"one has left the ISR":                 {0, 0, partition.Membership{}, false},
 		"one has not seen the last election":   {3, 5, membershipAfter(3), false},
 		"an unclean election follows":          {3, 100_000, membershipAfter(3, 100_000), false},
-		"the records' leader epoch is unknown": {enginectl.UnknownEpoch, 5, membershipAfter(0, 5), false},
+		"the records' leader epoch is unknown": {engine.UnknownEpoch, 5, membershipAfter(0, 5), false},
 	} {
 		if got := Witnessed(x.first, x.current, []partition.Membership{membershipAfter(0, x.current), x.second}); got != x.want {
 			t.Errorf("%s: got %v", name, got)
@@ -49,21 +49,21 @@ func TestExpired(t *testing.T) {
 	since := time.Unix(1e9, 0)
 	for name, x := range map[string]struct {
 		retention   Retention
-		state       enginectl.CopyState
+		state       engine.CopyState
 		newest, now time.Duration
 		want        bool
 	}{
-		"retention has passed its offsets":  {Retention{7 * day, day, 20, 30}, enginectl.UnconfirmedCopy, 0, 9 * day, true},
-		"retention has emptied the replica": {Retention{7 * day, day, 10, 10}, enginectl.UnconfirmedCopy, 0, 9 * day, true},
-		"only the clock says so":            {Retention{7 * day, day, 19, 30}, enginectl.UnconfirmedCopy, 0, 9 * day, false},
-		"its segment could still be there":  {Retention{7 * day, day, 20, 30}, enginectl.UnconfirmedCopy, -day, 8 * day, false},
-		"a record is dated ahead":           {Retention{7 * day, day, 20, 30}, enginectl.UnconfirmedCopy, 2 * day, 9 * day, false},
-		"retention is unlimited":            {Retention{0, day, 20, 30}, enginectl.UnconfirmedCopy, 0, 999 * day, false},
-		"it is a known last copy":           {Retention{7 * day, day, 20, 30}, enginectl.LastCopy, 0, 999 * day, false},
-		"it waits for a confirmation":       {Retention{7 * day, day, 20, 30}, enginectl.PendingCopy, 0, 999 * day, false},
+		"retention has passed its offsets":  {Retention{7 * day, day, 20, 30}, engine.UnconfirmedCopy, 0, 9 * day, true},
+		"retention has emptied the replica": {Retention{7 * day, day, 10, 10}, engine.UnconfirmedCopy, 0, 9 * day, true},
+		"only the clock says so":            {Retention{7 * day, day, 19, 30}, engine.UnconfirmedCopy, 0, 9 * day, false},
+		"its segment could still be there":  {Retention{7 * day, day, 20, 30}, engine.UnconfirmedCopy, -day, 8 * day, false},
+		"a record is dated ahead":           {Retention{7 * day, day, 20, 30}, engine.UnconfirmedCopy, 2 * day, 9 * day, false},
+		"retention is unlimited":            {Retention{0, day, 20, 30}, engine.UnconfirmedCopy, 0, 999 * day, false},
+		"it is a known last copy":           {Retention{7 * day, day, 20, 30}, engine.LastCopy, 0, 999 * day, false},
+		"it waits for a confirmation":       {Retention{7 * day, day, 20, 30}, engine.PendingCopy, 0, 999 * day, false},
 	} {
-		contents := enginectl.Contents{Start: 10, End: 20, Newest: since.Add(x.newest)}
-		if got := x.retention.Expired(enginectl.Copy{State: x.state, Since: since}, contents, since.Add(x.now)); got != x.want {
+		contents := engine.Contents{Start: 10, End: 20, Newest: since.Add(x.newest)}
+		if got := x.retention.Expired(engine.Copy{State: x.state, Since: since}, contents, since.Add(x.now)); got != x.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
