@@ -599,3 +599,17 @@ func TestLinkedDirectory(t *testing.T) {
 	must(t, errors.Join(e.Close(), os.Remove(name), os.Rename(away, name)))
 	holds(t, o, slices.Concat(batches...))
 }
+
+func TestDryRepairChangesNothing(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	mustLog(t, e, "t-0", LogOptions{})
+	must(t, errors.Join(e.Close(), mem.Remove("/d/t-0/log.meta")))
+
+	// The real run still finds the step, so the dry run has not taken it.
+	for _, dry := range []bool{true, false} {
+		if steps, err := RepairLogDirs(mem, "/d", dry); len(steps) != 1 || err != nil {
+			t.Errorf("with dry=%t: got %v, %v; want one step", dry, steps, err)
+		}
+	}
+}

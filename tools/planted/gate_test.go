@@ -1,7 +1,5 @@
 package planted
 
-import "github.com/streambus/streambus/engine"
-
 const (
 	verdicts       = "broker/internal/replicas/topics/reconcile/verdicts.go"
 	unconfirmed    = "broker/internal/replicas/topics/reconcile/unconfirmed.go"

@@ -66,7 +66,7 @@ var recovery = slices.Concat(
 			always("errors.Is(why, fault.ErrCorrupt)")},
 		guard{"repair picks one of two copies of a log", "engine.TestRepairDirsLeavesAmbiguousDirectories",
 			replace("len(ids[s.ID]) == 1", "len(ids[s.ID]) >= 1")},
-		guard{"a dry run of repair changes files", "engine.TestDeprecatedEngineNames", always("if «!dry»")},
+		guard{"a dry run of repair changes files", "engine.TestDryRepairChangesNothing", always("if «!dry»")},
 	),
 	guardsOf("engine/recovery.go",
 		guard{"repair empties a log that is open, because its directory is missing", "TestResetLostLogSparesOtherLogs",

@@ -1,7 +1,5 @@
 package planted
 
-import "github.com/streambus/streambus/engine"
-
 import "slices"
 
 // safeguards has the guards of old copies, the clock, shared pools, relaxed durability and the repair of a checkpoint.
