@@ -3,13 +3,10 @@
 package properties
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
-
-	"github.com/streambus/streambus/internal/text"
 )
 
 // Entry is a logical line. Any of its strings may be part of a secret, even the key, if a continuation line lacks its
@@ -25,8 +22,8 @@ type Entry struct {
 const blanks = " \t\f"
 
 // Parse returns the entries in order, including repeated keys. Content that is not UTF-8 is read as Latin-1, as in Java.
+// The caller removes byte-order marks, with package textfile.
 func Parse(b []byte) (entries []Entry) {
-	b = bytes.TrimPrefix(b, []byte(text.ByteOrderMark))
 	content := string(b)
 	if !utf8.Valid(b) {
 		content = fromLatin1(b)
@@ -34,7 +31,7 @@ func Parse(b []byte) (entries []Entry) {
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(content), "\n")
 	for i := 0; i < len(lines); i++ {
 		at := i + 1
-		line := strings.TrimLeft(lines[i], blanks+text.ByteOrderMark) // concatenated files have marks on inner lines
+		line := strings.TrimLeft(lines[i], blanks)
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}

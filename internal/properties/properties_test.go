@@ -12,7 +12,7 @@ import (
 func TestParse(t *testing.T) {
 	for text, want := range map[string][]string{
 		"a=1\nb: 2\nc 3\n  d\t=\t4  ":         {"1 a=1", "2 b=2", "3 c=3", "4 d=4"},
-		"\ufeffa=1\r\nb=2\rc=3\n\ufeffd=4":    {"1 a=1", "2 b=2", "3 c=3", "4 d=4"},
+		"a=1\r\nb=2\rc=3\nd=4":                {"1 a=1", "2 b=2", "3 c=3", "4 d=4"},
 		"# a=1 \\\n! b\n\nc==:# d":            {"4 c==:# d"},
 		"a=1 \\\r\n   2\\\n\t# 3\nb=\\\\\nc=": {"1 a=1 2# 3", `4 b=\`, "5 c="},
 		"a=1\\\n\nb=2\\":                      {"1 a=1", "3 b=2"},

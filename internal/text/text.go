@@ -1,4 +1,4 @@
-// Package text has the text helpers that the programs share: plurals, edit distance and Unicode decoding.
+// Package text has the text helpers that the programs share: plurals, lists and edit distance.
 package text
 
 import "fmt"

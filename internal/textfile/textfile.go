@@ -1,7 +1,8 @@
-// Package textfile reads the small text files that people write by hand: configuration, passwords, tokens and PEM.
+// Package textfile reads text as editors and shells save it.
 //
-// Editors add bytes that the author cannot see. This package removes UTF-8 byte-order marks, converts CRLF and CR line
-// endings to LF, and rejects UTF-16 with an error that names the cause. Errors never quote a file's content.
+// NewReader is the one place that knows byte-order marks and UTF-16. The other functions build on it, for the small
+// files that people write by hand: configuration, passwords, tokens, schemas and PEM. They also convert CRLF and CR line
+// endings to LF, and reject binary content. Errors never quote a file's content.
 package textfile
 
 import (
@@ -11,21 +12,19 @@ import (
 	"fmt"
 	"io"
 	"os"
-
-	"github.com/streambus/streambus/internal/text"
+	"regexp"
 )
 
 // MaxBytes is the size limit of a file. It stops a wrong path, such as a device or a log segment, from filling memory.
 const MaxBytes = 16 << 20
 
-// ErrEncoding reports content that is UTF-16 or binary.
-var ErrEncoding = errors.New("it is not UTF-8")
+// ErrBinary reports content with a NUL byte, which no text has.
+var ErrBinary = errors.New("it is binary, or UTF-16 without a byte-order mark, and not UTF-8 text")
 
-// ErrBinary is the ErrEncoding of content that is not UTF-16 either.
-var ErrBinary = fmt.Errorf("%w text, but binary", ErrEncoding)
+// innerMarks matches the byte-order marks that concatenating files, as for a CA bundle, leaves at the start of a line.
+var innerMarks = regexp.MustCompile(`(^|[\r\n])\x{feff}+`)
 
-// Decode returns b without byte-order marks and with LF line endings. It removes a mark at the start of any line,
-// because concatenating files, as for a CA bundle, leaves marks there. Errors: ErrEncoding.
+// Decode returns b in UTF-8, without byte-order marks and with LF line endings. Errors: ErrBinary.
 func Decode(b []byte) ([]byte, error) {
 	b, err := DecodeKeepingLineEndings(b)
 	if err != nil {
@@ -37,21 +36,11 @@ func Decode(b []byte) ([]byte, error) {
 
 // DecodeKeepingLineEndings is Decode for a payload, in which CR and CRLF are data.
 func DecodeKeepingLineEndings(b []byte) ([]byte, error) {
-	if text.IsUTF16(b) {
-		return nil, fmt.Errorf("%w, but probably UTF-16, which some editors call Unicode: save it as UTF-8", ErrEncoding)
-	} else if bytes.IndexByte(b, 0) >= 0 {
+	b = ToUTF8(b)
+	if bytes.IndexByte(b, 0) >= 0 {
 		return nil, ErrBinary
 	}
-	out := make([]byte, 0, len(b))
-	for line := range bytes.Lines(b) {
-		for line := range bytes.SplitAfterSeq(line, []byte("\r")) {
-			for bytes.HasPrefix(line, []byte(text.ByteOrderMark)) {
-				line = line[len(text.ByteOrderMark):]
-			}
-			out = append(out, line...)
-		}
-	}
-	return out, nil
+	return innerMarks.ReplaceAll(b, []byte("$1")), nil
 }
 
 // Read returns the decoded content of a file. Errors name the file.
@@ -82,7 +71,7 @@ func FirstLine(path string) (string, error) {
 	}
 	defer f.Close()
 	line, err := ReadLine(f)
-	if errors.Is(err, ErrEncoding) || errors.Is(err, errLongLine) { // I/O errors name the file already
+	if errors.Is(err, ErrBinary) || errors.Is(err, errLongLine) { // I/O errors name the file already
 		err = fmt.Errorf("%s: %w", path, err)
 	}
 	return line, err
@@ -94,7 +83,7 @@ var errLongLine = errors.New("the first line is longer than 64 KiB")
 
 // ReadLine is FirstLine for a stream. It does not wait for the end of the stream, so r may be a terminal or a pipe.
 func ReadLine(r io.Reader) (string, error) {
-	b, err := bufio.NewReaderSize(r, maxLineBytes).ReadSlice('\n')
+	b, err := bufio.NewReaderSize(NewReader(r), maxLineBytes).ReadSlice('\n')
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):
 		return "", errLongLine

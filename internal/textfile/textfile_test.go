@@ -25,6 +25,8 @@ func TestEditorVariants(t *testing.T) {
 		"CRLF":               "pä ss \r\nnext\r\n",
 		"CR":                 "pä ss \rnext\r",
 		"byte-order mark":    "\ufeffpä ss \r\nnext\r\n",
+		"UTF-16LE":           "\xff\xfep\x00\xe4\x00 \x00s\x00s\x00 \x00\r\x00\n\x00n\x00e\x00x\x00t\x00\r\x00\n\x00",
+		"UTF-16BE":           "\xfe\xff\x00p\x00\xe4\x00 \x00s\x00s\x00 \x00\n\x00n\x00e\x00x\x00t\x00\n",
 		"concatenated files": "\ufeffpä ss \n\ufeffnext\n",
 	} {
 		path := write(t, content)
@@ -37,13 +39,13 @@ func TestEditorVariants(t *testing.T) {
 	}
 }
 
-func TestUTF16IsRejected(t *testing.T) {
-	for _, content := range []string{"\xff\xfea\x00\n\x00", "\xfe\xff\x00a\x00\n", "a\x00b\x00", "\xff\xfe\x2d\x4e"} {
+func TestBinaryIsRejected(t *testing.T) {
+	for _, content := range []string{"\x30\x82\x00\x01", "a\x00b\x00", "\xff\xfe\x00\x00a\x00\x00\x00"} {
 		path := write(t, content)
 		_, whole := Read(path)
 		_, line := FirstLine(path)
 		for _, err := range []error{whole, line} {
-			if !errors.Is(err, ErrEncoding) || !strings.Contains(err.Error(), path) {
+			if !errors.Is(err, ErrBinary) || !strings.Contains(err.Error(), path) {
 				t.Errorf("%q: %v", content, err)
 			}
 		}
@@ -66,7 +68,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("\ufeffa\r\n\ufeff\ufeffb\rc"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		text, _ := Decode(b)
-		if len(text) > len(b) || bytes.ContainsAny(text, "\r\x00") ||
+		if len(text) > 2*len(b) || bytes.ContainsAny(text, "\r\x00") ||
 			bytes.Contains(append([]byte("\n"), text...), []byte("\n\ufeff")) {
 			t.Errorf("Decode(%q) = %q", b, text)
 		}

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -57,20 +55,9 @@ type line struct {
 // ReadProperties reads a file, and then the overrides of a command line, which have no Line. The error lists the
 // properties that the table refuses.
 func ReadProperties(path string, overrides ...properties.Entry) (*Properties, error) {
-	f, err := os.Open(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, textfile.MaxBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(b) > textfile.MaxBytes {
-		return nil, fmt.Errorf("%s: the file is larger than %d MiB: check the path", path, textfile.MaxBytes>>20)
-	}
-	if b, err = textfile.Decode(b); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	p := NewProperties(path, append(properties.Parse(b), overrides...))
 	p.tolerateStrayLines()

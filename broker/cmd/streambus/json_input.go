@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 // maxJSONInput limits one document of the input, which may be an array of all records.
@@ -34,7 +34,7 @@ func newJSONInput(in io.Reader, null *string, check func([]byte) error) (*jsonIn
 		info, statErr := f.Stat()
 		start, seekErr := f.Seek(0, io.SeekCurrent)
 		if statErr == nil && seekErr == nil && info.Mode().IsRegular() {
-			rehearsal := &jsonInput{in: bufio.NewReader(f), null: null, check: check, strict: true}
+			rehearsal := &jsonInput{in: bufio.NewReader(textfile.NewReader(f)), null: null, check: check, strict: true}
 			if _, err := io.Copy(io.Discard, rehearsal); err != nil {
 				return nil, fmt.Errorf("%w; nothing was sent", err)
 			}
@@ -43,7 +43,7 @@ func newJSONInput(in io.Reader, null *string, check func([]byte) error) (*jsonIn
 			}
 		}
 	}
-	return &jsonInput{in: bufio.NewReader(in), null: null, check: check}, nil
+	return &jsonInput{in: bufio.NewReader(textfile.NewReader(in)), null: null, check: check}, nil
 }
 
 // inputError is an error of a jsonInput.
@@ -65,11 +65,6 @@ func (j *jsonInput) Read(p []byte) (int, error) {
 
 // next adds the records of the next document to pending.
 func (j *jsonInput) next() error {
-	if j.line == 0 {
-		if err := j.decodeText(); err != nil {
-			return err
-		}
-	}
 	first := j.line + 1
 	document, err := j.document()
 	switch {
@@ -101,27 +96,6 @@ func (j *jsonInput) next() error {
 		j.pending.Write(append(r, '\n'))
 	}
 	return nil
-}
-
-// decodeText skips a byte order mark, and converts UTF-16.
-func (j *jsonInput) decodeText() error {
-	if _, err := j.in.Peek(1); err != nil {
-		return err
-	}
-	head, _ := j.in.Peek(j.in.Buffered()) // does not wait for more of a pipe
-	if bytes.HasPrefix(head, []byte(text.ByteOrderMark)) {
-		_, err := j.in.Discard(len(text.ByteOrderMark))
-		return err
-	}
-	if !text.IsUTF16(head) {
-		return nil
-	}
-	raw, err := io.ReadAll(io.LimitReader(j.in, maxJSONInput+1))
-	if len(raw) > maxJSONInput {
-		return fmt.Errorf("the input is UTF-16 and larger than %d MiB: convert it to UTF-8", maxJSONInput>>20)
-	}
-	j.in = bufio.NewReader(bytes.NewReader(text.ToUTF8(raw)))
-	return err
 }
 
 // document reads lines until their brackets are closed, and returns them without the last line end.

@@ -38,8 +38,8 @@ A layout is text with these placeholders:
   %H%h{%k=%v;}   number of headers, and the layout of each
   \n \t \x00     newline, tab, any byte
 
-A layout that ends in \n reads text: it accepts Windows line ends, and skips a byte order mark and blank lines at the end
-of the input. To keep every byte, end it in \x0a instead: --layout '%v\x0a'.
+A layout that ends in \n reads text: it accepts Windows line ends and UTF-8 or UTF-16 with a byte order mark, and skips
+blank lines at the end of the input. To keep every byte, end it in \x0a instead: --layout '%v\x0a'.
 
 An empty key or value is not null. --null NULL makes the text NULL null, and --null '' makes empty text null. A null value
 is a tombstone, which deletes its key from a compacted topic.

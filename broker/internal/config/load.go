@@ -137,7 +137,7 @@ func (l *loader) errorf(format string, args ...any) {
 
 func (l *loader) file(path string) {
 	b, err := textfile.Read(path)
-	if errors.Is(err, textfile.ErrEncoding) {
+	if errors.Is(err, textfile.ErrBinary) {
 		l.errorf("%v", err)
 		return
 	} else if err != nil {

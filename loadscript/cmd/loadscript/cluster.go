@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/tempdir"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script"
@@ -141,7 +142,7 @@ func diagnostics(problems []plan.Problem) script.Errors {
 			text, err = readBundled(p.Pos.File)
 		}
 		if err == nil { // on error, show only the position
-			if lines := strings.Split(string(text), "\n"); p.Pos.Line >= 1 && p.Pos.Line <= len(lines) {
+			if lines := strings.Split(string(textfile.ToUTF8(text)), "\n"); p.Pos.Line >= 1 && p.Pos.Line <= len(lines) {
 				d.Source = lines[p.Pos.Line-1]
 			}
 		}

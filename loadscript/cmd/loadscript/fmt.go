@@ -16,7 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script"
@@ -136,7 +136,7 @@ func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) pl
 // format formats like buildifier, without its Bazel-specific rewrites. Buildifier has a parser of its own, so format
 // returns a result only if the interpreter's parser reads it as the same program.
 func format(name string, src []byte) ([]byte, script.Errors) {
-	src = text.ToUTF8(src) // decode as run does
+	src = textfile.ToUTF8(src) // decode as run does
 	if problems, ok := errors.AsType[script.Errors](script.CheckSyntax(name, src)); ok {
 		return nil, problems
 	}

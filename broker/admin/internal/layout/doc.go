@@ -18,9 +18,9 @@
 //	    may reach the newline: a missing separator is an error, and does not pull the next line into the record.
 //	Y3  Exact round-trips every record, whatever its bytes.
 //	Y4  No field exceeds maxField, and memory use is bounded by the input's size, whatever a length prefix claims.
-//	Y5  A layout that ends in \n reads lines of text: CRLF is a newline, and neither a byte order mark nor blank lines
-//	    after the last record are data. Fields with a length keep every byte. So does a whole layout that ends in \x0a,
-//	    or contains \r or a binary number.
+//	Y5  A layout that ends in \n reads lines of text: a byte order mark selects UTF-8 or UTF-16, CRLF is a newline,
+//	    and blank lines after the last record are not data. Fields with a length keep their line ends. A layout that
+//	    ends in \x0a, or contains \r or a binary number, keeps every byte.
 package layout
 
 // Exact is a layout that preserves all of a record but its offset, in one readable line.

@@ -96,7 +96,9 @@ func TestRead(t *testing.T) {
 		// Y5
 		{"%v\n", "\ufeffa\r\n\r\nb\rc\r\n\r\n\n", nil, `null "a"|null ""|null "b\rc"`},
 		{"%v\n", "\n", nil, `null ""`},
-		{"%v\n", "\xff\xfea\x00\n\x00", nil, `!it is UTF-16`},
+		{"%v\n", "\xff\xfea\x00\r\x00\n\x00b\x00", nil, `null "a"|null "b"`},
+		{"%v\n", "a\x00b\x00\xff\n", nil, `null "a\x00b\x00\xff"`},
+		{`%v\x0a`, "\xff\xfea\x00\n", nil, `null "\xff\xfea\x00"`},
 		{"%k:%v\n", "a:1\r\na:NULL\r\n\r\n", null("NULL"), `"a" "1"|"a" null`},
 		{"%k:%v\n", "a:1\r\n\r\nb:2\r\n", nil, `"a" "1"!line 2 (record 2): missing ":"`},
 		{"%k\n%v\n\n", "a\r\nx\r\n\r\n", nil, `"a" "x"`},

@@ -2,12 +2,9 @@ package layout
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/streambus/streambus/internal/text"
 )
 
 // isText reports whether a layout that ends in a newline describes text. One with a binary number does not, and one
@@ -25,28 +22,10 @@ func isText(tokens []token) bool {
 // findRecord moves to the start of the next record, or returns io.EOF if there is none.
 func (r *Reader) findRecord() error {
 	_, err := r.in.Peek(1)
-	switch {
-	case err != nil || r.blank == "":
-		return err
-	case r.count == 0:
-		return r.skipByteOrderMark()
-	case r.blankToEnd():
+	if err == nil && r.blank != "" && r.count > 0 && r.blankToEnd() {
 		return io.EOF
 	}
-	return nil
-}
-
-// skipByteOrderMark skips that of UTF-8, and rejects those of UTF-16.
-func (r *Reader) skipByteOrderMark() error {
-	switch {
-	case r.startsWith(text.ByteOrderMark):
-		r.skip([]byte(text.ByteOrderMark))
-		_, err := r.in.Peek(1)
-		return err
-	case r.startsWith("\xff\xfe"), r.startsWith("\xfe\xff"):
-		return errors.New(`it is UTF-16: convert it with iconv -f UTF-16 -t UTF-8, or end the layout in \x0a to send its bytes`)
-	}
-	return nil
+	return err
 }
 
 // startsWith reports whether prefix comes next. It peeks no further than needed, because the input may be interactive.

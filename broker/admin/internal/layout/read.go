@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 // maxField is the maximum size of a field in bytes. Kafka's batch format ends at 2 GiB.
@@ -54,14 +56,20 @@ func NewReader(in io.Reader, layout string, null *string) (*Reader, error) {
 		return nil, err
 	}
 	r := &Reader{null: null, fields: fields, line: 1}
-	if strings.HasSuffix(layout, "\n") || strings.HasSuffix(layout, `\n`) {
-		in, r.lines = &lastLine{in: in}, isText(tokens)
-	}
+	endsInNewline := strings.HasSuffix(layout, "\n") || strings.HasSuffix(layout, `\n`)
+	r.lines = endsInNewline && isText(tokens)
 	switch {
 	case fields[0].arg == "json":
 		r.blank = " \t\r\n"
 	case r.lines:
 		r.blank = "\r\n"
+	}
+
+	if r.lines || fields[0].arg == "json" {
+		in = textfile.NewReader(in)
+	}
+	if endsInNewline {
+		in = &lastLine{in: in}
 	}
 	r.in = bufio.NewReaderSize(in, 1<<16)
 	return r, nil

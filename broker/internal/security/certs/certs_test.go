@@ -110,7 +110,7 @@ func TestFileFormats(t *testing.T) {
 		"a directory":    {files: Files{Identity: from("../testdata")}, refused: "is a directory"},
 		"an empty file":  {files: Files{Identity: written(t, "\n")}, refused: "is empty"},
 		"something else": {files: Files{Identity: written(t, "hunter2")}, refused: "neither PEM"},
-		"UTF-16":         {files: Files{Identity: written(t, "\xff\xfeh\x00")}, refused: "save it as UTF-8"},
+		"UTF-16":         {files: Files{Identity: written(t, "\xfe\xff\x00"+strings.Join(strings.Split(key+chain, ""), "\x00"))}},
 		"not for this host": {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key"),
 			Hosts: []string{"broker.example", "10.0.0.1"}}, warned: "advertised host 10.0.0.1 is not"},
 		"trust: PEM": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("ca.pem")}},

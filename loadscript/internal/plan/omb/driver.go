@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/streambus/streambus/internal/properties"
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/wire/client"
 )
@@ -67,7 +67,7 @@ func readFile(path string) ([]byte, error) {
 	if err == nil && len(src) > maxFile {
 		err = &fs.PathError{Op: "read", Path: path, Err: errors.New("is larger than 1MiB")}
 	}
-	return text.ToUTF8(src), err
+	return textfile.ToUTF8(src), err
 }
 
 func (d *driver) parse(path string, text []byte) error {

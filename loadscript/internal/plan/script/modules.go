@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/records/inputfile"
 )
@@ -104,7 +104,7 @@ func (h scriptDir) readModule(rel string) ([]byte, *Diagnostic) {
 			return nil, &Diagnostic{Message: fmt.Sprintf("load: %s is larger than 1MiB", h.display(rel))}
 		}
 		if err == nil {
-			src = text.ToUTF8(src)
+			src = textfile.ToUTF8(src)
 			if err = inputfile.CheckUTF8(src); err == nil {
 				return src, nil
 			}

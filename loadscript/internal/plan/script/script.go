@@ -14,7 +14,7 @@ import (
 
 	"go.starlark.net/syntax"
 
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/records/datafile"
@@ -134,7 +134,7 @@ func (s *session) open() ([]byte, error) {
 	if err == nil {
 		s.dir.root = diskFS{root}
 	}
-	src = text.ToUTF8(src)
+	src = textfile.ToUTF8(src)
 	if err := inputfile.CheckUTF8(src); err != nil {
 		return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: err}
 	}
@@ -275,7 +275,7 @@ func Title(path string) (string, error) {
 
 // TitleOf is like Title for a script's text.
 func TitleOf(path string, src []byte) (string, error) {
-	file, err := dialect.Parse(path, text.ToUTF8(src), 0)
+	file, err := dialect.Parse(path, textfile.ToUTF8(src), 0)
 	if err != nil {
 		return "", errors.New("has a syntax error")
 	}

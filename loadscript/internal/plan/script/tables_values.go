@@ -57,7 +57,7 @@ var valueTables = []*Builtin{
 		Name: "gen.file", Since: since, Max: 1, Returns: forValue, build: buildFile,
 		Doc: `Cycles through the records of a file. Inside JSON, they are strings unless all are JSON objects or arrays; rows["name"] is a field of the current one. ` +
 			"Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
-			"or the rows of a .csv or .tsv file. UTF-16 and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read. Above 64MiB (32MiB with json = True) or a million records, it is streamed.",
+			"or the rows of a .csv or .tsv file. UTF-16 with a byte-order mark and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read. Above 64MiB (32MiB with json = True) or a million records, it is streamed.",
 		Example: `gen.file("lib/orders.ndjson")`,
 		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory",
 			Example: `"lib/orders.ndjson"`}, fileHeader,

@@ -24,10 +24,11 @@ func TestTemplateFromAFile(t *testing.T) {
 
 func TestTemplateKeepsItsLineEndings(t *testing.T) {
 	for file, want := range map[string]string{
-		"MSH|{{seq}}\rPID|1\r":   "MSH|0\rPID|1\r",
-		"MSH|{{seq}}\rPID|1\r\n": "MSH|0\rPID|1\r",
-		"a\r\n{{seq}}\r\n\r\n":   "a\r\n0\r\n",
-		"\ufeffa\r\n{{seq}}\nb":  "a\r\n0\nb",
+		"MSH|{{seq}}\rPID|1\r":           "MSH|0\rPID|1\r",
+		"MSH|{{seq}}\rPID|1\r\n":         "MSH|0\rPID|1\r",
+		"a\r\n{{seq}}\r\n\r\n":           "a\r\n0\r\n",
+		"\xff\xfea\x00\r\x00\n\x00b\x00": "a\r\nb",
+		"\ufeffa\r\n{{seq}}\nb":          "a\r\n0\nb",
 	} {
 		s, err := evaluate(t, map[string]string{"m.txt": file}, "", `value = gen.template(file = "m.txt")`)
 		if got := sampled(t, s, err, 1)[0]; got != "-|"+want {

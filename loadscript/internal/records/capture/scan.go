@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 // Scan verifies a whole file and returns its index. An error reads as the predicate of a sentence about the file.
@@ -24,10 +26,13 @@ func Scan(file io.ReaderAt, size int64) (*Index, error) {
 		return nil, fmt.Errorf("has the unknown format %q at byte 0: it is corrupt, or needs a newer loadscript", head)
 	case has("\x1f\x8b"), has("\x28\xb5\x2f\xfd"):
 		return nil, errors.New("is compressed: decompress it, because a replay reads several parts of the file at once")
-	case has("\xff\xfe"), has("\xfe\xff"):
-		return nil, errors.New("is UTF-16: save it as UTF-8")
-	case has("\xef\xbb\xbf"):
-		start = 3
+	default:
+		// A replay reads records at their positions in the file, so it can skip a byte-order mark, but cannot convert text.
+		text := textfile.ToUTF8(head)
+		if !bytes.HasSuffix(head, text) {
+			return nil, errors.New("is UTF-16: save it as UTF-8")
+		}
+		start = len(head) - len(text)
 	}
 	r := newReader(file, x.Kcat, int64(start), size, make([]byte, maxBuffer))
 	err := x.read(r)

@@ -21,8 +21,6 @@ func extension(name string) string { return path.Ext(strings.TrimSuffix(strings.
 //	.csv, .tsv   its rows, including the header; quoted cells may contain newlines
 //	JSON         the array elements or documents of multi-line JSON, each compacted to one line
 //	all others   its non-blank lines, without line endings
-//
-// The records are slices of raw where possible.
 func Samples(name string, raw []byte, limit int) ([][]byte, error) {
 	src, err := Text(raw, limit)
 	if err != nil {

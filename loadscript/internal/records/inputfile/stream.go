@@ -11,10 +11,7 @@ import (
 	"math"
 	"slices"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 const (
@@ -68,18 +65,9 @@ func NewStream(file io.Reader, l Layout) (*Stream, error) {
 	if l.Records == "length" {
 		return s, nil
 	}
-	decoded := text.ToUTF8(head)
-	if bytes.HasPrefix(head, []byte(text.ByteOrderMark)) {
-		s.offset, _ = in.Discard(len(text.ByteOrderMark))
-	} else if !bytes.Equal(decoded, head) {
-		order := unicode.LittleEndian
-		if head[0] == 0 {
-			order = unicode.BigEndian
-		}
-		s.in = transform.NewReader(in, unicode.UTF16(order, unicode.UseBOM).NewDecoder())
-	}
+	s.in = textfile.NewReader(in)
 	if !s.isTable {
-		s.documents = newDocumentStream(s.in, decoded)
+		s.documents = newDocumentStream(s.in, textfile.ToUTF8(head))
 	}
 	return s, nil
 }

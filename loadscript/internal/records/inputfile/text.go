@@ -9,17 +9,17 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
-// Text returns the content of a text file that decompresses to at most limit bytes. It decodes UTF-16, drops a byte
-// order mark, and turns line ends into line feeds if they are all carriage returns.
+// Text returns the content of a text file that decompresses to at most limit bytes. It converts the text to
+// UTF-8, and turns line ends into line feeds if they are all carriage returns.
 func Text(raw []byte, limit int) ([]byte, error) {
 	raw, err := unpack(raw, limit)
 	if err != nil {
 		return nil, err
 	}
-	src := text.ToUTF8(raw)
+	src := textfile.ToUTF8(raw)
 	if !bytes.Contains(src, []byte("\n")) {
 		src = bytes.ReplaceAll(src, []byte("\r"), []byte("\n"))
 	}

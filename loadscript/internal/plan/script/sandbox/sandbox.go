@@ -35,6 +35,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script"
 	"github.com/streambus/streambus/loadscript/internal/records/datafile"
@@ -273,7 +274,7 @@ func (r *child) scriptError(message, example string) error {
 	if text == nil || d.Pos.File != r.opts.Path {
 		text, _ = os.ReadFile(d.Pos.File) // on error, the diagnostic has no source line
 	}
-	if lines := strings.Split(string(text), "\n"); d.Pos.Line >= 1 && d.Pos.Line <= len(lines) {
+	if lines := strings.Split(string(textfile.ToUTF8(text)), "\n"); d.Pos.Line >= 1 && d.Pos.Line <= len(lines) {
 		d.Source = strings.TrimSuffix(lines[d.Pos.Line-1], "\r")
 	}
 	return script.Errors{d}
