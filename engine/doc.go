@@ -7,7 +7,7 @@
 //
 //	e, err := engine.Open(ctx, engine.Options{Dir: "/var/lib/streambus"})
 //	l, err := e.OpenLog("orders-0", engine.LogOptions{Observer: partition})
-//	at, err := l.Append(b, epoch, frame) // offsets are stamped; not yet durable
+//	at, err := l.Append(b, epoch, owner) // offsets are stamped; not yet durable
 //	// … partition.Flushed(end): everything below end is durable and may be acknowledged and read
 //	span, err := l.Read(0, highWatermark, 1<<20)
 //

@@ -27,8 +27,8 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	}{
 		"no header at all":               {hex(0), false, "malformed"},
 		"half a header":                  {hex(4, 0, 3, 0, 1), false, "malformed"},
-		"negative size":                  {hex(-1), false, "invalid frame"},
-		"size above the limit":           {hex(1048589), false, "invalid frame"},
+		"negative size":                  {hex(-1), false, "invalid size prefix"},
+		"size above the limit":           {hex(1048589), false, "invalid size prefix"},
 		"another protocol":               {[]byte("SSH-2.0-OpenSSH_9.2\r\n"), false, "an SSH handshake"},
 		"unknown key":                    {hex(10, 0, 99, 0, 0, 0, 0, 0, 1, 0, 0), false, "unknown API key"},
 		"negative key":                   {hex(10, 255, 255, 0, 0, 0, 0, 0, 1, 0, 0), false, "unknown API key"},

@@ -186,7 +186,7 @@ func (c *Coordinator) find(id string, create bool, holder string) (e *entry, ope
 	return e, !c.closed
 }
 
-// addEntry adds the entry of an ID, which it copies because it may refer to a request's frame. The caller holds c.mu.
+// addEntry adds the entry of an ID, which it copies because it may refer to a request's buffer. The caller holds c.mu.
 func (c *Coordinator) addEntry(id string, t *Txn) *entry {
 	e := &entry{id: strings.Clone(id), t: t, waiting: map[Ticket]func(any){}}
 	c.txns[e.id] = e

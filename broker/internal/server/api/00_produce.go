@@ -35,7 +35,7 @@ func produce(r *request) (listen.Pending, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.frame.Declare(listen.Produce)
+	r.buffer.Declare(listen.Produce)
 
 	// The response echoes the topic names, so they need memory too.
 	names := 0
@@ -54,7 +54,7 @@ func produce(r *request) (listen.Pending, error) {
 	p.corr = r.corr
 	p.version = r.version
 	p.order = &r.session.order
-	p.frame = r.frame
+	p.buffer = r.buffer
 	p.listener = r.id.Listener
 	p.work = r.session.work
 	p.build(req)
@@ -83,9 +83,9 @@ func produce(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 
-	// The response refers to topic names in the frame, so the frame must outlive this call.
+	// The response refers to topic names in the buffer, so the buffer must outlive this call.
 	if req.Acks != 0 {
-		r.frame.Retain()
+		r.buffer.Retain()
 		return p, nil
 	}
 
@@ -240,13 +240,13 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		a.part.LogAppendTimeMs = b.MaxTimestamp()
 	}
 
-	// The engine may use the batch after the append has returned, so it gets its own reference to the frame, and releases
-	// that itself. A rewritten batch is not in the frame, and needs no owner.
+	// The engine may use the batch after the append has returned, so it gets its own reference to the buffer, and releases
+	// that itself. A rewritten batch is not in the buffer, and needs no owner.
 	var own engine.Owner
 	if &b[0] == &sent[0] {
-		own = r.frame
+		own = r.buffer
 	}
-	r.frame.Retain()
+	r.buffer.Retain()
 
 	// Count the batch before the append, because the partition may report its commit before the append returns. With
 	// acks=0 no response waits for the batch. The connection counts it instead, so that a later request can wait for it
@@ -281,9 +281,9 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		at, err = appendNow()
 	}
 
-	// The engine has taken over the reference to the frame only if it has accepted a batch that lies in the frame.
+	// The engine has taken over the reference to the buffer only if it has accepted a batch that lies in the buffer.
 	if err != nil || own == nil {
-		r.frame.Release()
+		r.buffer.Release()
 	}
 	if err != nil {
 		a.to = nil

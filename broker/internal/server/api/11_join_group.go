@@ -39,7 +39,7 @@ func joinGroup(r *request) (listen.Pending, error) {
 		ClientHost: r.clientHost(), Holder: r.holder, RequireKnownID: r.version >= 4, CanSkip: r.version >= 9, Reason: deref(req.Reason),
 	}
 
-	// The group keeps the metadata after the request's frame is released, so it needs a copy.
+	// The group keeps the metadata after the request's buffer is released, so it needs a copy.
 	for i, p := range req.Protocols {
 		j.Protocols[i] = group.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)}
 	}

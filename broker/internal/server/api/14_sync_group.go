@@ -31,7 +31,7 @@ func syncGroup(r *request) (listen.Pending, error) {
 		Generation: group.Generation(req.GenerationID), ProtocolType: deref(req.ProtocolType), Protocol: deref(req.ProtocolName),
 		Assignments: make(map[string][]byte, len(req.Assignments)),
 	}
-	// The group keeps the assignments after the request's frame is released, so it needs copies.
+	// The group keeps the assignments after the request's buffer is released, so it needs copies.
 	for _, a := range req.Assignments {
 		s.Assignments[a.MemberID] = bytes.Clone(a.Assignment)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // alterUserScramCredentials sets and deletes SCRAM credentials. It clones the salt and salted password, because the
-// frame is reused.
+// buffer is reused.
 func alterUserScramCredentials(r *request) (listen.Pending, error) {
 	var req wire.AlterUserSCRAMCredentialsRequest
 	if err := r.decode(&req); err != nil {

@@ -203,7 +203,7 @@ func (discardMarkers) WriteMarker(_ txn.Marker, done func(error)) { done(nil) }
 
 // do serves one request; ok is false when the connection would be closed.
 func (f *fixture) do(ctx context.Context, frame []byte) (out []byte, ok bool) {
-	fr := listen.NewFrame(frame)
+	fr := listen.NewRequestBuffer(frame)
 	defer fr.Release()
 	p, err := f.session.Serve(ctx, fr)
 	if err != nil || p == nil {
@@ -312,7 +312,7 @@ func TestDisconnectWhenResponseIsReady(t *testing.T) {
 	later := []wire.Key{wire.KeyOffsetCommit, wire.KeyWriteTxnMarkers, wire.KeyTxnOffsetCommit, wire.KeyDeleteGroups, wire.KeyOffsetDelete}
 	for _, r := range Served() {
 		for i := 0; slices.Contains(later, r.Key) && i < 50; i++ { // a select picks at random
-			fr := listen.NewFrame(frameOf(r.Max, wire.NewRequest(r.Key)))
+			fr := listen.NewRequestBuffer(frameOf(r.Max, wire.NewRequest(r.Key)))
 			p, err := f.session.Serve(t.Context(), fr)
 			if err != nil {
 				t.Fatal(r.Key, err)

@@ -120,7 +120,7 @@ func TestRevokedWhileWaiting(t *testing.T) {
 	f.enableACLs(t, acl.Options{})
 	f.create(t, "t")
 	f.allow(t, "alice", acl.Topic, "t", acl.Read)
-	fr := listen.NewFrame(frameOf(12, fetchRequest("t", 0, -1, -1)))
+	fr := listen.NewRequestBuffer(frameOf(12, fetchRequest("t", 0, -1, -1)))
 	defer fr.Release()
 	p, err := f.as("alice").Serve(t.Context(), fr)
 	if err != nil {

@@ -51,7 +51,7 @@ func (f *fixture) as(user string) *session {
 // raw serves a request on a session and returns the response frame, or nil if the connection closes.
 func (f *fixture) raw(t testing.TB, s listen.Session, version int16, m wire.Message) []byte {
 	t.Helper()
-	fr := listen.NewFrame(frameOf(version, m))
+	fr := listen.NewRequestBuffer(frameOf(version, m))
 	defer fr.Release()
 	p, err := s.Serve(t.Context(), fr)
 	if err != nil || p == nil {

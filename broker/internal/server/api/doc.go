@@ -48,8 +48,8 @@
 //	A1  A produce response acknowledges a batch only after the engine has reported it flushed, with acks=1 as with acks=all.
 //	    That means durable, unless the topic's flush.messages and flush.ms relax it.
 //	A2  This package passes record bytes on without copying them, unless the topic's rules rewrite a batch, or checkRetry
-//	    reads one back. It appends a batch from the request's frame. The engine normally copies the batch into a cache, and
-//	    releases the frame when it no longer needs it. A fetch hands spans of a cache or a file to package listen, which
+//	    reads one back. It appends a batch from the request's buffer. The engine normally copies the batch into a cache, and
+//	    releases the buffer when it no longer needs it. A fetch hands spans of a cache or a file to package listen, which
 //	    decides whether to copy them.
 //	A3  A request that cannot be decoded, or whose key or version is not served, closes the connection with one log line.
 //	    Only ApiVersions gets a response to an unknown version. Any other request gets a response in its version, unless it

@@ -112,7 +112,7 @@ func TestAFetchReadsOnlyWhatItSends(t *testing.T) {
 
 // fetchRecords returns the response to a fetch with its records.
 func (f *fixture) fetchRecords(t *testing.T, req *wire.FetchRequest) (resp wire.FetchResponse) {
-	frame := listen.NewFrame(frameOf(13, req))
+	frame := listen.NewRequestBuffer(frameOf(13, req))
 	defer frame.Release()
 	var out listen.Out
 	fetch, err := f.session.Serve(t.Context(), frame)

@@ -22,7 +22,9 @@ func mayHaveEmptied(t *topics.Topic, p *partition.Partition) bool {
 }
 
 // isHidden reports whether a batch is withheld from a consumer that may read up to upper.
-func isHidden(h batch.Batch, upper batch.Offset) bool { return h.Count() == 0 && h.NextOffset() < upper }
+func isHidden(h batch.Batch, upper batch.Offset) bool {
+	return h.Count() == 0 && h.NextOffset() < upper
+}
 
 // visibleBatches is a read for a consumer.
 type visibleBatches struct {

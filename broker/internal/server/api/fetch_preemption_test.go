@@ -33,7 +33,7 @@ func wideFetch(n int, wait time.Duration) *wire.FetchRequest {
 
 // start starts a request. The channel receives the result of Finish once its memory is released.
 func (f *fixture) start(ctx context.Context, t *testing.T, version int16, m wire.Message) <-chan error {
-	frame, done := listen.NewFrame(frameOf(version, m)), make(chan error, 1)
+	frame, done := listen.NewRequestBuffer(frameOf(version, m)), make(chan error, 1)
 	defer frame.Release()
 	p, err := f.session.Serve(ctx, frame)
 	if err != nil {
@@ -113,7 +113,7 @@ func TestProduceIsNotEvictedDuringDiskStall(t *testing.T) {
 		req := produceOf(-1, batch.Builder{}).m.(*wire.ProduceRequest)
 		req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 100)
 		release := gate.hold()
-		p, err := producer.Serve(t.Context(), listen.NewFrame(frameOf(9, req)))
+		p, err := producer.Serve(t.Context(), listen.NewRequestBuffer(frameOf(9, req)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -82,7 +82,7 @@ func TestAFetchVisitsOnlyWhatChanged(t *testing.T) {
 	}
 	defer c.meanwhile(c.produce)()
 	poll := c.request(time.Hour)
-	frame := listen.NewFrame(frameOf(poll.version, poll.m))
+	frame := listen.NewRequestBuffer(frameOf(poll.version, poll.m))
 	defer frame.Release()
 	p, err := c.session.Serve(t.Context(), frame)
 	if err == nil {

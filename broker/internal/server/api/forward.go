@@ -80,7 +80,7 @@ func handleLocally(r *request, row row) (listen.Pending, error) {
 	if errors.Is(err, meta.ErrNotController) && !row.forwarding.deposedCloses {
 		return forward(r, nil)
 	}
-	if a, ok := p.(*readyResponse); ok && int64(len(r.frame.Body)) <= r.s.forwards.Size() {
+	if a, ok := p.(*readyResponse); ok && int64(len(r.buffer.Body)) <= r.s.forwards.Size() {
 		if _, merge := retryRequest(r, a.m); merge != nil {
 			return forward(r, a.m)
 		}
@@ -125,7 +125,7 @@ const forwardedFactor = 64
 // could stall the quorum and replication; Server.forwards therefore bounds the bytes in flight. partial is as for
 // forwardWithRetry.
 func forward(r *request, partial wire.Message) (listen.Pending, error) {
-	size, limit := int64(len(r.frame.Body)), r.s.forwards.Size()
+	size, limit := int64(len(r.buffer.Body)), r.s.forwards.Size()
 	if size > limit {
 		return nil, fmt.Errorf("the request has %d bytes, but at most %d can be forwarded to the controller; split it into smaller requests", size, limit)
 	}
@@ -133,16 +133,16 @@ func forward(r *request, partial wire.Message) (listen.Pending, error) {
 		return nil, err
 	}
 
-	// The goroutine uses the frame after the handler has returned. It ends within forwardTimeout.
+	// The goroutine uses the buffer after the handler has returned. It ends within forwardTimeout.
 	client := r.asForwarded()
-	r.frame.Retain()
+	r.buffer.Retain()
 	type result struct {
 		m   wire.Message
 		err error
 	}
 	done := make(chan result, 1)
 	go func() {
-		defer r.frame.Release()
+		defer r.buffer.Release()
 		ctx, cancel := context.WithTimeout(r.ctx, forwardTimeout)
 		defer cancel()
 		m, err := forwardWithRetry(ctx, r, partial, func(request []byte) (frame []byte, resent bool, err error) {
@@ -186,7 +186,7 @@ func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
 	defer r.s.recoverPanic(&err)
 
 	ambiguous := false
-	body := r.frame.Body
+	body := r.buffer.Body
 	merge := retryWhole(true)
 	for {
 		// After a partial response, only the unfinished items are sent again.

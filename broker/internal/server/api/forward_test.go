@@ -22,7 +22,7 @@ func TestForwardRetriesUnfinishedItems(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "d"} {
 		ask.Topics = append(ask.Topics, wire.CreateTopicsRequestTopic{Name: name, NumPartitions: 1, ReplicationFactor: 1})
 	}
-	frame := listen.NewFrame(frameOf(version, &ask))
+	frame := listen.NewRequestBuffer(frameOf(version, &ask))
 	defer frame.Release()
 	_, body, err := wire.DecodeRequestHeader(frame.Body)
 	if err != nil {
@@ -30,7 +30,7 @@ func TestForwardRetriesUnfinishedItems(t *testing.T) {
 	}
 	who := f.session.(*session).caller
 	who.key = wire.KeyCreateTopics
-	r := &request{caller: who, ctx: t.Context(), s: f.Server, version: version, body: body, frame: frame}
+	r := &request{caller: who, ctx: t.Context(), s: f.Server, version: version, body: body, buffer: frame}
 	lost := errors.New("no controller")
 	type attempt struct {
 		requested string // topic names

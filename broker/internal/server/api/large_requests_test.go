@@ -88,7 +88,7 @@ func TestTooManyElements(t *testing.T) {
 			PartitionIndexes: make([]int32, maxElements)}}}},
 		{0, &wire.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"some name"}, maxElements+1)}},
 	} {
-		frame := listen.NewFrame(frameOf(c.version, c.request))
+		frame := listen.NewRequestBuffer(frameOf(c.version, c.request))
 		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, wire.ErrBudget) ||
 			!strings.Contains(err.Error(), "more than 1000000 elements") {
 			t.Errorf("%v: %v", c.request.Key(), err)

@@ -67,7 +67,7 @@ func (c *Console) Refused(listener, host, why string) {
 	}
 	r := observe.Refusal{Kind: observe.RefusedConnection, Host: host, Listener: listener}
 	c.Refusals.Add(time.Now(), r, withoutDigits(why), func() (reason, fix string) {
-		reason, fix = splitAdvice(strings.TrimPrefix(strings.TrimPrefix(why, "read request: "), "invalid frame: "))
+		reason, fix = splitAdvice(strings.TrimPrefix(strings.TrimPrefix(why, "read request: "), "invalid size prefix: "))
 		if fix == "" && strings.Contains(reason, "max.connections") {
 			fix = "look for a client that leaks connections, or raise the limit"
 		}

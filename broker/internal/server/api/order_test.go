@@ -57,7 +57,7 @@ func (f *fixture) pipeline(t *testing.T, b *flushGate, all ...sent) (responses [
 	go func() {
 		defer close(queue)
 		for _, s := range all {
-			fr := listen.NewFrame(frameOf(s.version, s.m))
+			fr := listen.NewRequestBuffer(frameOf(s.version, s.m))
 			p, err := f.session.Serve(ctx, fr)
 			fr.Release()
 			if err != nil {
@@ -355,7 +355,7 @@ func TestProduceDoesNotWaitForAFetch(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	serve := func(s sent) listen.Pending {
-		fr := listen.NewFrame(frameOf(s.version, s.m))
+		fr := listen.NewRequestBuffer(frameOf(s.version, s.m))
 		defer fr.Release()
 		p, err := f.session.Serve(ctx, fr)
 		if err != nil {
@@ -419,7 +419,7 @@ func TestDisconnectWhileRequestWaits(t *testing.T) {
 	release := b.hold()
 	ctx, cancel := context.WithCancel(t.Context())
 	serve := func(s sent) (listen.Pending, error) {
-		fr := listen.NewFrame(frameOf(s.version, s.m))
+		fr := listen.NewRequestBuffer(frameOf(s.version, s.m))
 		defer fr.Release()
 		return f.session.Serve(ctx, fr)
 	}

@@ -43,7 +43,7 @@ func TestTooManyNamesAreRefusedOneByOne(t *testing.T) {
 	f := newFixture(t)
 	f.limitMemory(2 << 20)
 	call := func(k wire.Key, names int) wire.Message {
-		p, err := f.session.Serve(t.Context(), listen.NewFrame(frameOf(table[k].max, naming(k, names))))
+		p, err := f.session.Serve(t.Context(), listen.NewRequestBuffer(frameOf(table[k].max, naming(k, names))))
 		var o listen.Out
 		if err != nil || p.Finish(t.Context(), &o) != nil {
 			t.Fatalf("%v with %d names: %v", k, names, err)

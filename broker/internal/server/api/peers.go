@@ -37,10 +37,10 @@ func peerCall(r *request) (listen.Pending, error) {
 
 	// A call may wait for the quorum, so it must not block the connection's reader. The goroutine ends with the call or
 	// with the connection.
-	r.frame.Retain()
+	r.buffer.Retain()
 	done := make(chan *wire.PeerResponse, 1)
 	go func() {
-		defer r.frame.Release()
+		defer r.buffer.Release()
 		done <- handlePeer(r.ctx, r.s, &req)
 	}()
 	var got *wire.PeerResponse
@@ -133,7 +133,7 @@ func (s *Server) Forwarded(ctx context.Context, client rpc.Caller, frame []byte)
 	}
 	c.setIdentity(forwardedIdentity(client))
 
-	f := listen.NewFrame(slices.Clone(frame))
+	f := listen.NewRequestBuffer(slices.Clone(frame))
 	defer f.Release()
 	p, err := c.Serve(ctx, f)
 	if err != nil || p == nil {

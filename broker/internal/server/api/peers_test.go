@@ -20,9 +20,9 @@ func TestForwardingIsBounded(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
 	ask := func(bytes int) (listen.Pending, error) {
-		frame := listen.NewFrame(make([]byte, bytes))
+		frame := listen.NewRequestBuffer(make([]byte, bytes))
 		defer frame.Release()
-		return forward(&request{caller: f.session.(*session).caller, ctx: ctx, s: f.Server, frame: frame}, nil)
+		return forward(&request{caller: f.session.(*session).caller, ctx: ctx, s: f.Server, buffer: frame}, nil)
 	}
 	if _, err := ask(int(limit) + 1); err == nil {
 		t.Error("a request larger than the forwarding budget was forwarded")

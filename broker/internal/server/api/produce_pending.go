@@ -18,10 +18,10 @@ type pendingProduce struct {
 	s            *Server
 	corr         int32
 	version      int16
-	order        *requestOrder // the connection's; counts this request until it completes or times out
-	work         *listen.Work  // the connection's
-	frame        *listen.Frame // backs the names in resp
-	lease        *memory.Lease // nil unless it is evictable
+	order        *requestOrder         // the connection's; counts this request until it completes or times out
+	work         *listen.Work          // the connection's
+	buffer       *listen.RequestBuffer // backs the names in resp
+	lease        *memory.Lease         // nil unless it is evictable
 	resp         wire.ProduceResponse
 	acks         []ack
 	throttleTime time.Duration
@@ -131,7 +131,7 @@ func (p *pendingProduce) throttle(d time.Duration) { p.throttleTime = max(p.thro
 
 // Finish implements listen.Pending.
 func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
-	defer p.frame.Release()
+	defer p.buffer.Release()
 	complete, err := p.wait(ctx)
 	if err != nil {
 		// The partitions may still complete the acks, so p must not be recycled.
@@ -155,7 +155,7 @@ func (p *pendingProduce) Finish(ctx context.Context, o *listen.Out) error {
 	p.s.Requests.Response(wire.KeyProduce, &p.resp)
 
 	// After a timeout the partitions still hold the acks, so only a complete request is recycled. Its references to the
-	// frame are cleared at once, so that a slow client does not pin that memory.
+	// buffer are cleared at once, so that a slow client does not pin that memory.
 	if complete {
 		p.resp.Reset()
 		clear(p.acks)
@@ -234,7 +234,7 @@ func (p *pendingProduce) recycle() {
 	clear(p.acks)
 	p.order = nil
 	p.work = nil
-	p.frame = nil
+	p.buffer = nil
 	p.lease = nil
 	p.throttleTime = 0
 	p.deadline = time.Time{}

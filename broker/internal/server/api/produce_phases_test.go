@@ -19,7 +19,7 @@ func (f *fixture) startProduce(t *testing.T, acks int16, batches int) listen.Pen
 	t.Helper()
 	req := produceOf(acks, batch.Builder{}).m.(*wire.ProduceRequest)
 	req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, batches)
-	p, err := f.session.Serve(t.Context(), listen.NewFrame(frameOf(9, req)))
+	p, err := f.session.Serve(t.Context(), listen.NewRequestBuffer(frameOf(9, req)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,14 +36,14 @@ func (c *session) selectProxyTarget(r *request) {
 // proxiedRequest is a request that another broker handles.
 type proxiedRequest struct {
 	caller caller
-	frame  *listen.Frame
+	buffer *listen.RequestBuffer
 	to     int32
 }
 
 // proxy passes a request to another broker. The request is sent when its response is awaited.
 func proxy(r *request, to int32) (listen.Pending, error) {
-	r.frame.Retain()
-	p := &proxiedRequest{r.caller, r.frame, to}
+	r.buffer.Retain()
+	p := &proxiedRequest{r.caller, r.buffer, to}
 	// A request without a response finishes before the next read, as a local append would, because the client may
 	// disconnect at once.
 	if hasNoResponse(r) {
@@ -62,13 +62,13 @@ func (*proxiedRequest) Ready() bool { return false }
 
 // Finish implements listen.Pending. A failure closes the connection, as if it had been to the target broker.
 func (p *proxiedRequest) Finish(ctx context.Context, o *listen.Out) error {
-	defer p.frame.Release()
+	defer p.buffer.Release()
 	peers := p.caller.session.s.Cluster.Peers
 	send := peers.Proxy
 	if table[p.caller.key].forwarding.pooled {
 		send = peers.ProxyIdempotent
 	}
-	resp, err := send(ctx, p.to, p.caller.asForwarded(), p.frame.Body)
+	resp, err := send(ctx, p.to, p.caller.asForwarded(), p.buffer.Body)
 	if err != nil {
 		return err
 	}

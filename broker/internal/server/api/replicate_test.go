@@ -18,7 +18,7 @@ func (f *fixture) fetchAsFollower(ctx context.Context, t *testing.T, topic *topi
 	t.Helper()
 	c := f.Session(listen.Peer{}).(*session)
 	c.setIdentity(&Identity{Broker: true})
-	frame := listen.NewFrame(frameOf(13, &wire.FetchRequest{ReplicaID: 1, MaxBytes: limit, Topics: []wire.FetchRequestTopic{
+	frame := listen.NewRequestBuffer(frameOf(13, &wire.FetchRequest{ReplicaID: 1, MaxBytes: limit, Topics: []wire.FetchRequestTopic{
 		{TopicID: wire.UUID(topic.ID),
 			Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: int32(p.Epoch()), LastFetchedEpoch: -1,
 				PartitionMaxBytes: 1 << 20}}},

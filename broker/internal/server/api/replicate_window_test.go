@@ -79,7 +79,7 @@ func TestFollowerWindow(t *testing.T) {
 // followerRequest serves a follower's fetch, and decodes the response.
 func followerRequest(t *testing.T, c *session, req *wire.FetchRequest) (resp wire.FetchResponse) {
 	t.Helper()
-	frame := listen.NewFrame(frameOf(17, req))
+	frame := listen.NewRequestBuffer(frameOf(17, req))
 	defer frame.Release()
 	pending, err := c.Serve(t.Context(), frame)
 	if err != nil {

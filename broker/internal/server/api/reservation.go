@@ -28,8 +28,8 @@ const (
 	settingBytes   = 256                         // a described setting with its synonyms
 	partitionBytes = 256                         // a described topic or partition
 
-	// Produce and Fetch need no lease for their first prepaidBytes. They retain their frames, and package listen charges a
-	// small frame at least that much more than it takes.
+	// Produce and Fetch need no lease for their first prepaidBytes. They retain their buffers, and package listen charges a
+	// small buffer at least that much more than it takes.
 	prepaidBytes = 4 << 10
 )
 
@@ -138,7 +138,7 @@ func (r *request) resize(n int) error {
 	}
 
 	if size := int64(len(r.body)); r.key != wire.KeyProduce && n <= r.largest() {
-		// A waiting request keeps its frame. Too many would leave producers no memory for theirs.
+		// A waiting request keeps its buffer. Too many would leave producers no memory for theirs.
 		defer r.s.waitingBytes.Add(-size)
 		all := r.s.waitingBytes.Add(size)
 		if all > r.s.Memory.Largest() {

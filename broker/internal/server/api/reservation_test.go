@@ -80,7 +80,7 @@ func TestReservationsCoverResponses(t *testing.T) {
 			case *wire.FetchRequest:
 				version = 12
 			}
-			frame := listen.NewFrame(frameOf(version, m))
+			frame := listen.NewRequestBuffer(frameOf(version, m))
 			liveHeap() // pools are emptied by the second collection
 			before := liveHeap()
 			p, err := f.session.Serve(t.Context(), frame)
@@ -132,7 +132,7 @@ func TestRequestsBeyondTheMemoryLimitAreRefused(t *testing.T) {
 		producingTo(100_000, 100)} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := f.session.Serve(t.Context(), listen.NewFrame(body))
+		_, err := f.session.Serve(t.Context(), listen.NewRequestBuffer(body))
 		runtime.ReadMemStats(&after)
 		// The race detector makes sync.Pool drop items at random, which more than doubles the allocations.
 		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, memory.ErrTooLarge) ||
@@ -148,7 +148,7 @@ func TestListingsReleaseSlots(t *testing.T) {
 	f.limitMemory(64 << 20)
 	for _, groups := range []int{1, 1, 1, 1000, 1000} {
 		p, err := f.session.Serve(t.Context(),
-			listen.NewFrame(frameOf(5, &wire.DescribeGroupsRequest{Groups: strings.Fields(strings.Repeat("group ", groups))})))
+			listen.NewRequestBuffer(frameOf(5, &wire.DescribeGroupsRequest{Groups: strings.Fields(strings.Repeat("group ", groups))})))
 		var o listen.Out
 		if err != nil || p.Finish(t.Context(), &o) != nil {
 			t.Fatal(err)
@@ -167,7 +167,7 @@ func TestSmallProducesAndFetchesNeedNoLease(t *testing.T) {
 		{Name: []byte("t"), Partitions: make([]wire.FetchRequestPartition, 1)},
 	}}
 	for _, m := range []wire.Message{produceRequest("t", wire.UUID{}, "", false), fetch} {
-		p, err := f.session.Serve(t.Context(), listen.NewFrame(frameOf(12, m)))
+		p, err := f.session.Serve(t.Context(), listen.NewRequestBuffer(frameOf(12, m)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -191,7 +191,7 @@ func TestRequestsDoNotPileUp(t *testing.T) {
 	f.Memory.Account(nil).Lease(memory.Normal).TryResize(f.Memory.Largest())
 	f.waitingBytes.Store(f.Memory.Largest())
 	large := frameOf(5, &wire.DescribeGroupsRequest{Groups: []string{strings.Repeat("g", 10_000)}})
-	if _, err := f.session.Serve(t.Context(), listen.NewFrame(large)); !errors.Is(err, errOverloaded) ||
+	if _, err := f.session.Serve(t.Context(), listen.NewRequestBuffer(large)); !errors.Is(err, errOverloaded) ||
 		f.waitingBytes.Load() != f.Memory.Largest() {
 		t.Errorf("%v; %d bytes wait", err, f.waitingBytes.Load())
 	}

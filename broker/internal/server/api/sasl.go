@@ -68,7 +68,7 @@ func (c *session) Restrictions() listen.Restrictions {
 	case e.closing:
 		return listen.Restrictions{Close: true}
 	}
-	return listen.Restrictions{Unauthenticated: true, FrameBytes: e.MessageBytes + headerBytes, Deadline: e.started.Add(authTimeout)}
+	return listen.Restrictions{Unauthenticated: true, MaxBytes: e.MessageBytes + headerBytes, Deadline: e.started.Add(authTimeout)}
 }
 
 // saslRejection explains why a request is not allowed in the current SASL state, or returns "".
@@ -209,7 +209,7 @@ func authFailed(r *request, err error) time.Duration {
 }
 
 // serveRawSASL handles a SASL message without a request header, and responds in kind. A failure closes the connection.
-func (c *session) serveRawSASL(ctx context.Context, f *listen.Frame) (listen.Pending, error) {
+func (c *session) serveRawSASL(ctx context.Context, f *listen.RequestBuffer) (listen.Pending, error) {
 	c.header.Key, c.header.Version = wire.KeySASLAuthenticate, 0
 	c.caller.client, c.caller.key = c.header.ClientID, c.header.Key
 	r := &request{caller: c.caller, ctx: ctx, s: c.s}

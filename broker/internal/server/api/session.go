@@ -51,7 +51,7 @@ type request struct {
 	version      int16
 	corr         int32
 	body         []byte
-	frame        *listen.Frame
+	buffer       *listen.RequestBuffer
 	began        time.Time     // when Serve was called
 	throttleTime time.Duration // from the mutation quota
 
@@ -69,7 +69,7 @@ type request struct {
 var errStarting = fmt.Errorf("this broker is starting and has not loaded its topics: %w", net.ErrClosed)
 
 // Serve implements listen.Session. It starts one request (A3, A4) and records its metrics.
-func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, error) {
+func (c *session) Serve(ctx context.Context, f *listen.RequestBuffer) (listen.Pending, error) {
 	begin, panicked := time.Now(), true
 	defer func() {
 		// Package listen recovers the panic, but the request must not stay counted as in flight.
@@ -109,7 +109,7 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 
 // serve decodes a request's header, checks that the request may run, and passes it to the handler in its row of the
 // table.
-func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (listen.Pending, error) {
+func (c *session) serve(ctx context.Context, f *listen.RequestBuffer, begin time.Time) (listen.Pending, error) {
 	// After SaslHandshake version 0, the client sends its SASL tokens without a request header.
 	if c.sasl != nil && c.sasl.exchange != nil && c.sasl.raw {
 		defer c.work.Since(listen.Now())
@@ -131,7 +131,7 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	c.caller.refreshACLs()
 	c.caller.client, c.caller.key = c.header.ClientID, c.header.Key
 	r := &request{
-		caller: c.caller, ctx: ctx, s: c.s, body: body, frame: f, began: begin,
+		caller: c.caller, ctx: ctx, s: c.s, body: body, buffer: f, began: begin,
 		version: c.header.Version, corr: c.header.CorrelationID,
 	}
 	if r.key == wire.KeyAPIVersions {

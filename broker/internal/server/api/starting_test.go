@@ -14,7 +14,7 @@ import (
 func TestStarting(t *testing.T) {
 	f := newFixture(t)
 	f.Server.Topics = nil
-	frame := listen.NewFrame(frameOf(12, &wire.FetchRequest{}))
+	frame := listen.NewRequestBuffer(frameOf(12, &wire.FetchRequest{}))
 	defer frame.Release()
 	if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
@@ -34,7 +34,7 @@ func TestMetadataNeverListsNoBrokers(t *testing.T) {
 	f := newFixture(t)
 	f.metadata.clusterState = allFenced{f.metadata.clusterState}
 	for _, topics := range [][]wire.MetadataRequestTopic{nil, {{Name: new("unknown")}}} {
-		frame := listen.NewFrame(frameOf(12, &wire.MetadataRequest{Topics: topics}))
+		frame := listen.NewRequestBuffer(frameOf(12, &wire.MetadataRequest{Topics: topics}))
 		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, listen.ErrReset) {
 			t.Errorf("%d topics: %v", len(topics), err)
 		}

@@ -159,7 +159,7 @@ func TestRefusedVersionsAreExplained(t *testing.T) {
 	} {
 		// and an empty tag section, for flexible versions
 		frame := append([]byte{0, byte(c.key), 0, c.version, 0, 0, 0, 7, 0, 8}, "telegraf\x00"...)
-		_, err := f.session.Serve(t.Context(), listen.NewFrame(frame))
+		_, err := f.session.Serve(t.Context(), listen.NewRequestBuffer(frame))
 		for _, want := range c.want {
 			if !errors.Is(err, wire.ErrUnsupportedVersion) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v, want %s in it", err, want)

@@ -173,7 +173,7 @@ func TestConnectionWorkIsCharged(t *testing.T) {
 	debt := func() time.Duration { return f.Quotas.Debt(time.Now(), quota.Request, "ann", "test") }
 	held := func(c *fixture) bool {
 		ctx, cancel := context.WithCancel(t.Context())
-		p, err := c.session.Serve(ctx, listen.NewFrame(frameOf(0, &wire.APIVersionsRequest{})))
+		p, err := c.session.Serve(ctx, listen.NewRequestBuffer(frameOf(0, &wire.APIVersionsRequest{})))
 		if cancel(); err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// lockstepReader delays each read, so that concurrent readers are at the same point of their frames.
+// lockstepReader delays each read, so that concurrent readers are at the same point of their requests.
 type lockstepReader struct{ io.Reader }
 
 func (r lockstepReader) Read(b []byte) (int, error) {
@@ -19,21 +19,21 @@ func (r lockstepReader) Read(b []byte) (int, error) {
 	return r.Reader.Read(b)
 }
 
-// Concurrent frames that together need many times the budget are all read (L7).
-func TestFramesNeverDeadlock(t *testing.T) {
+// Concurrent requests that together need many times the budget are all read (L7).
+func TestRequestsNeverDeadlock(t *testing.T) {
 	for what, size := range map[string]int{"a few fit": 300 << 10, "one fits": 700 << 10, "none fits": 1200 << 10} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				const senders, frames = 40, 2
+				const senders, requests = 40, 2
 				one := append(binary.BigEndian.AppendUint32(nil, uint32(size)), make([]byte, size)...)
-				budget, begin := newFrameBudget(1<<20), time.Now()
+				budget, begin := newRequestBudget(1<<20), time.Now()
 				var wg sync.WaitGroup
 				for range senders {
 					wg.Go(func() {
-						fr := &frameReader{r: lockstepReader{bytes.NewReader(bytes.Repeat(one, frames))}, limit: size,
+						rr := &requestReader{r: lockstepReader{bytes.NewReader(bytes.Repeat(one, requests))}, limit: size,
 							budget: budget, timer: noTimer{}}
-						for range frames {
-							f, err := fr.next(context.Background())
+						for range requests {
+							f, err := rr.next(context.Background())
 							if err != nil {
 								t.Error(err)
 								return
@@ -46,8 +46,8 @@ func TestFramesNeverDeadlock(t *testing.T) {
 				if u := budget.usage(); u.Used != 0 || u.Waiting != 0 {
 					t.Errorf("%+v at the end", u)
 				}
-				// Each frame takes a few reads of a millisecond, and there must be no other waiting.
-				if took := time.Since(begin); took > senders*frames*10*time.Millisecond {
+				// Each request takes a few reads of a millisecond, and there must be no other waiting.
+				if took := time.Since(begin); took > senders*requests*10*time.Millisecond {
 					t.Errorf("it took %v", took)
 				}
 			})
@@ -58,7 +58,7 @@ func TestFramesNeverDeadlock(t *testing.T) {
 // usageRecorder records the budget's usage at every read.
 type usageRecorder struct {
 	io.Reader
-	budget *frameBudget
+	budget *requestBudget
 	used   []int64
 }
 
@@ -67,15 +67,15 @@ func (r *usageRecorder) Read(b []byte) (int, error) {
 	return r.Reader.Read(b)
 }
 
-// A connection's earlier frame size is trusted for its next frame, but only up to 4 MiB once half the budget is in use.
+// A connection's earlier request size is trusted for its next request, but only up to 4 MiB once half the budget is in use.
 // Otherwise clients that send only a prefix could take all of it (L2).
 func TestUpFrontReservationDependsOnFreeMemory(t *testing.T) {
 	const size, buffer = 10 << 20, 16 << 20
 	one := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
 	for _, c := range []struct{ others, want int64 }{{0, buffer}, {40 << 20, buffer}, {60 << 20, maxFirstBytes}} {
-		budget := newFrameBudget(128 << 20)
+		budget := newRequestBudget(128 << 20)
 		r := &usageRecorder{Reader: io.MultiReader(bytes.NewReader(one), bytes.NewReader(one)), budget: budget}
-		fr := &frameReader{r: r, limit: size, budget: budget, timer: noTimer{}}
+		rr := &requestReader{r: r, limit: size, budget: budget, timer: noTimer{}}
 		for i := range 2 {
 			if i == 1 {
 				r.used = nil
@@ -83,7 +83,7 @@ func TestUpFrontReservationDependsOnFreeMemory(t *testing.T) {
 					t.Fatal("cannot reserve the other connections' share")
 				}
 			}
-			f, err := fr.next(context.Background())
+			f, err := rr.next(context.Background())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -95,23 +95,23 @@ func TestUpFrontReservationDependsOnFreeMemory(t *testing.T) {
 	}
 }
 
-func TestSmallFramesDoNotQueueBehindLargeOnes(t *testing.T) {
+func TestSmallRequestsDoNotQueueBehindLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // which fails if the read blocks
-		budget := newFrameBudget(1 << 20)
+		budget := newRequestBudget(1 << 20)
 		budget.whole.TryAcquire(budget.whole.Size())
-		fr := &frameReader{r: bytes.NewReader(bytes.Repeat([]byte{0, 0, 0, 1, 7}, 3)), limit: 1, budget: budget, timer: noTimer{}}
-		first, err := fr.next(t.Context())
+		rr := &requestReader{r: bytes.NewReader(bytes.Repeat([]byte{0, 0, 0, 1, 7}, 3)), limit: 1, budget: budget, timer: noTimer{}}
+		first, err := rr.next(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		first.Release()
-		if _, err := fr.next(t.Context()); err != nil {
+		if _, err := rr.next(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := fr.next(ctx); err == nil {
-			t.Error("a connection holds two frames beyond the budget")
+		if _, err := rr.next(ctx); err == nil {
+			t.Error("a connection holds two requests beyond the budget")
 		}
 	})
 }

@@ -214,11 +214,11 @@ func (c *conn) onRefused(err error) {
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
 	in.tlsSocket, in.work = c.tlsSocket, &c.work
-	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, timer: c, protocol: c.listener.Protocol}
+	rr := requestReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, timer: c, protocol: c.listener.Protocol}
 
 	for dispatched := false; ; dispatched = true {
 		// The previous request may have authenticated the client, or ended the session.
-		if err := c.applyRestrictions(&fr); err != nil {
+		if err := c.applyRestrictions(&rr); err != nil {
 			return err
 		}
 
@@ -239,19 +239,19 @@ func (c *conn) read() error {
 
 		// The size prefix holds no memory, so it may take as long as the idle timeout. The body has its own deadlines.
 		c.deadline(c.s.o.IdleTimeout)
-		f, err := fr.next(c.ctx)
+		buf, err := rr.next(c.ctx)
 		if err != nil {
-			return c.frameError(err, !dispatched)
+			return c.readError(err, !dispatched)
 		}
-		if err := c.dispatch(f); err != nil {
+		if err := c.dispatch(buf); err != nil {
 			return err
 		}
 	}
 }
 
-// frameError returns the result of read after it has failed to read a request. first is set for the connection's first
+// readError returns the result of read after it has failed to read a request. first is set for the connection's first
 // one.
-func (c *conn) frameError(err error, first bool) error {
+func (c *conn) readError(err error, first bool) error {
 	if c.stopped.Load() {
 		return nil // A drain drops the partial request.
 	}
@@ -325,14 +325,14 @@ func (c *conn) mayStall(deadlines int) bool {
 
 // dispatch passes one request to the session (api.session.Serve in the broker), and queues its response. The queue's
 // capacity is the in-flight limit.
-func (c *conn) dispatch(f *Frame) error {
-	defer f.Release()
-	c.active.Store(c.s.Received.Add(int64(len(f.Body) + 4)))
+func (c *conn) dispatch(buf *RequestBuffer) error {
+	defer buf.Release()
+	c.active.Store(c.s.Received.Add(int64(len(buf.Body) + 4)))
 
 	// The session may declare the request's kind. If it has not, the request is an ordinary one.
-	f.from = &c.traffic
-	p, err := c.session.Serve(c.ctx, f)
-	f.Declare(ordinary)
+	buf.from = &c.traffic
+	p, err := c.session.Serve(c.ctx, buf)
+	buf.Declare(ordinary)
 	if err != nil || p == nil {
 		return err
 	}

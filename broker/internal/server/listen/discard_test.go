@@ -13,7 +13,7 @@ type closingSession struct {
 	peer Peer
 }
 
-func (l *closingSession) Serve(ctx context.Context, f *Frame) (Pending, error) {
+func (l *closingSession) Serve(ctx context.Context, f *RequestBuffer) (Pending, error) {
 	l.peer.Close()
 	return l.fake.Serve(ctx, f)
 }

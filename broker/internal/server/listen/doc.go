@@ -1,7 +1,7 @@
-// Package listen accepts connections, reads request frames and writes responses in order. It enforces sizes, deadlines
+// Package listen accepts connections, reads requests and writes responses in order. It enforces sizes, deadlines
 // and limits. It stores nothing, and leaves decoding to the Session, which package api implements.
 //
-//	accept ──▶ conn ──▶ reader (conn.read): prefix, limits, pooled Frame ──▶ Session.Serve ──▶ queue of Pending
+//	accept ──▶ conn ──▶ reader (conn.read): prefix, limits, pooled RequestBuffer ──▶ Session.Serve ──▶ queue of Pending
 //	                    writer (conn.writeAll): Pending.Finish, in request order ──▶ Out ──▶ sender.send ──▶ socket
 //
 // A Server has one or more Listeners, which share limits, memory and counters. The TLS handshake and session creation
@@ -18,15 +18,16 @@
 // # Invariants
 //
 //	L1  Responses are sent whole and in request order.
-//	L2  A size prefix alone reserves at most 32 KiB, or the size of a frame that the connection has sent before. The rest is
-//	    reserved in steps as bytes arrive. Frames never exceed the shared budget, except for one of 4 KiB per connection.
+//	L2  A size prefix alone reserves at most 32 KiB, or the size of a request that the connection has sent before. The
+//	    rest is reserved in steps as bytes arrive. Requests never exceed the shared budget, except for one of 4 KiB per
+//	    connection.
 //	L3  A connection that is idle or does not read is closed in bounded time, unless it awaits a response. So is one that
-//	    sends a frame slowly, but only while such frames keep others waiting for memory.
+//	    sends a request slowly, but only while such requests keep others waiting for memory.
 //	    A throttled connection (Muter) is not read from, for at most the idle timeout.
 //	L4  A panic closes only its own connection. It is counted, and logged as a bug with its stack.
-//	L5  A Frame returns to the pool only when its last reference is released.
+//	L5  A RequestBuffer returns to the pool only when its last reference is released.
 //	L6  Shutdown returns only after every goroutine of the package has exited.
-//	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
+//	L7  Requests that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
 //	L8  The buffers above 16 KiB that only make sending faster share one bound (scratch.go). A response releases its
 //	    resources when it is sent or discarded.
 //	L9  One address cannot lock out the others (package fair), and a connection that waits for its rate holds no slot.

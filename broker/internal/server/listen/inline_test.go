@@ -35,7 +35,7 @@ type inlined struct {
 
 const hugeResponse = 32 << 20 // more than a socket takes at once
 
-func (s *inlining) Serve(_ context.Context, f *Frame) (Pending, error) {
+func (s *inlining) Serve(_ context.Context, f *RequestBuffer) (Pending, error) {
 	p := &inlined{body: string(f.Body), notify: s.peer.Ready, done: make(chan struct{})}
 	if p.body == "ready" {
 		p.complete()

@@ -27,9 +27,9 @@ type fake struct {
 	t          *testing.T
 	gate       chan struct{} // requests that begin with 'w' wait for it
 	dispatched chan string
-	ended      atomic.Int32 // Pendings finished
-	kept       chan *Frame  // frames of requests that begin with 'k'
-	file       string       // source of spans
+	ended      atomic.Int32        // Pendings finished
+	kept       chan *RequestBuffer // buffers of requests that begin with 'k'
+	file       string              // source of spans
 	waiting    atomic.Int32
 	until      atomic.Int64 // end of muting, in Unix nanoseconds
 }
@@ -38,15 +38,15 @@ type fake struct {
 func (f *fake) Muted() time.Duration { return time.Duration(f.until.Load() - time.Now().UnixNano()) }
 
 func newFake(t *testing.T) *fake {
-	return &fake{t: t, gate: make(chan struct{}), dispatched: make(chan string, 1000), kept: make(chan *Frame, 1000)}
+	return &fake{t: t, gate: make(chan struct{}), dispatched: make(chan string, 1000), kept: make(chan *RequestBuffer, 1000)}
 }
 
-func (f *fake) Serve(_ context.Context, fr *Frame) (Pending, error) {
-	body := string(fr.Body)
+func (f *fake) Serve(_ context.Context, buf *RequestBuffer) (Pending, error) {
+	body := string(buf.Body)
 	if strings.HasSuffix(body, "handshake") {
-		fr.Declare(Handshake)
+		buf.Declare(Handshake)
 	} else if strings.HasSuffix(body, "produce") {
-		fr.Declare(Produce)
+		buf.Declare(Produce)
 	}
 	f.dispatched <- body
 	switch {
@@ -61,8 +61,8 @@ func (f *fake) Serve(_ context.Context, fr *Frame) (Pending, error) {
 	case strings.HasPrefix(body, "moment"):
 		f.until.Store(time.Now().Add(10 * time.Millisecond).UnixNano())
 	case strings.HasPrefix(body, "k"):
-		fr.Retain()
-		f.kept <- fr
+		buf.Retain()
+		f.kept <- buf
 	}
 	return &fakePending{f, body}, nil
 }
@@ -646,7 +646,7 @@ func TestFileThatEndsEarlyClosesTheConnection(t *testing.T) {
 	}
 }
 
-func TestFramesOfAllSizes(t *testing.T) {
+func TestRequestsOfAllSizes(t *testing.T) {
 	f := newFake(t)
 	s, _ := serveFake(t, f, Options{MaxRequestBytes: 20 << 20})
 	c := connect(t, s)

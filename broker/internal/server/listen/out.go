@@ -24,7 +24,7 @@ type Lender interface {
 	Loan() (end func())
 }
 
-// Out collects response frames, with their size prefixes, as bytes with file spans spliced in. It is not safe for
+// Out collects responses, with their size prefixes, as bytes with file spans spliced in. It is not safe for
 // concurrent use.
 type Out struct {
 	buf    []byte
@@ -49,7 +49,7 @@ const copyBelow = 32 << 10
 // outs pools response buffers. An idle connection holds none.
 var outs = sync.Pool{New: func() any { return new([]byte) }}
 
-// Bytes returns the buffer to append a frame to. The caller must keep its contents and pass the result to SetBytes.
+// Bytes returns the buffer to append a response to. The caller must keep its contents and pass the result to SetBytes.
 func (o *Out) Bytes() []byte {
 	if o.pooled == nil {
 		o.pooled = outs.Get().(*[]byte)

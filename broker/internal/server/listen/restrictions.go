@@ -14,7 +14,7 @@ type Restricter interface {
 // Restrictions limit an unauthenticated connection. The zero value imposes none.
 type Restrictions struct {
 	Unauthenticated bool      // the next two fields apply, and the connection counts against maxUnauthenticated
-	FrameBytes      int       // maximum request size
+	MaxBytes        int       // maximum request size
 	Deadline        time.Time // deadline for authentication
 	Close           bool      // stop reading, and close once the pending responses are sent
 }
@@ -26,7 +26,7 @@ var errSessionEnded = errors.New("the session closed the connection")
 func maxUnauthenticated(conns int) int64 { return int64(max(conns/2, 1)) }
 
 // applyRestrictions applies the session's restrictions to the reader. Errors: errSessionEnded.
-func (c *conn) applyRestrictions(fr *frameReader) error {
+func (c *conn) applyRestrictions(rr *requestReader) error {
 	restricter, ok := c.session.(Restricter)
 	if !ok {
 		c.markAuthenticated()
@@ -38,12 +38,12 @@ func (c *conn) applyRestrictions(fr *frameReader) error {
 		c.closing = true
 		return errSessionEnded
 	case b.Unauthenticated:
-		fr.limit = min(c.s.o.MaxRequestBytes, b.FrameBytes)
+		rr.limit = min(c.s.o.MaxRequestBytes, b.MaxBytes)
 		c.authDeadline = b.Deadline
 		return nil
 	}
 
-	fr.limit = c.s.o.MaxRequestBytes
+	rr.limit = c.s.o.MaxRequestBytes
 	c.authDeadline = time.Time{}
 	c.markAuthenticated()
 	return nil

@@ -18,7 +18,7 @@ type guarded struct {
 
 func (g *guarded) Restrictions() Restrictions { return g.restrictions }
 
-func (g *guarded) Serve(ctx context.Context, f *Frame) (Pending, error) {
+func (g *guarded) Serve(ctx context.Context, f *RequestBuffer) (Pending, error) {
 	g.restrictions.Unauthenticated = g.restrictions.Unauthenticated && string(f.Body) != "hello"
 	g.restrictions.Close = strings.HasSuffix(string(f.Body), "bye")
 	return g.fake.Serve(ctx, f)
@@ -31,7 +31,7 @@ func serveGuarded(t *testing.T, f *fake, authTimeout time.Duration, o Options) *
 		t.Fatal(err)
 	}
 	s := Serve([]Listener{{Socket: ln, RequiresAuth: true, NewSession: func(Peer) Session {
-		return &guarded{f, Restrictions{Unauthenticated: true, FrameBytes: 10, Deadline: time.Now().Add(authTimeout)}}
+		return &guarded{f, Restrictions{Unauthenticated: true, MaxBytes: 10, Deadline: time.Now().Add(authTimeout)}}
 	}}}, o)
 	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
 	return s

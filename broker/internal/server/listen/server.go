@@ -17,10 +17,10 @@ import (
 // Session serves the requests of one connection. The reader calls Serve for one request at a time. The writer calls
 // Finish, unless the Pending is an Inliner.
 type Session interface {
-	// Serve starts a request. It may wait for earlier requests, which also delays later ones. The frame is valid only
+	// Serve starts a request. It may wait for earlier requests, which also delays later ones. The buffer is valid only
 	// during the call, unless retained. A nil Pending means that there is no response. An error is logged and closes
 	// the connection.
-	Serve(ctx context.Context, f *Frame) (Pending, error)
+	Serve(ctx context.Context, buf *RequestBuffer) (Pending, error)
 }
 
 // Muter is a Session that can throttle its client: responses are sent, but no request is read for a while (KIP-219).
@@ -54,7 +54,7 @@ type Options struct {
 	InFlight        int           // requests per connection; default 64
 	BudgetBytes     int64         // for in-flight requests of all connections; default 512 MiB
 	IdleTimeout     time.Duration // without a request or a pending response; default 10 min
-	BodyTimeout     time.Duration // for each 64 KiB of a frame, while other frames wait for memory; default 30 s
+	BodyTimeout     time.Duration // for each 64 KiB of a request, while other requests wait for memory; default 30 s
 	WriteTimeout    time.Duration // per write step; default 30 s
 	Logger          *slog.Logger  // default: discard
 	// OnRefused is told why a client's connection was refused or closed. It must not block. Default: nothing.
@@ -93,7 +93,7 @@ func setDefault[T int | int64 | time.Duration](p *T, v T) {
 type Server struct {
 	o         Options
 	listeners []*acceptor
-	budget    *frameBudget
+	budget    *requestBudget
 	scratch   scratch
 	warnings  logLimiter
 	ctx       context.Context // parent of all connections' contexts
@@ -107,7 +107,7 @@ type Server struct {
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc
 
-	// Sent counts response bytes, Received frame bytes, and Panics recovered panics (L4). Accepted counts all incoming
+	// Sent counts response bytes, Received request bytes, and Panics recovered panics (L4). Accepted counts all incoming
 	// connections, and Refused those that were closed because of a limit.
 	Sent     Counters
 	Received atomic.Int64
@@ -129,7 +129,7 @@ var ErrShutdown = errors.New("the broker is shutting down")
 // Serve starts accepting on the listeners, of which there must be at least one. The caller must call Shutdown.
 func Serve(listeners []Listener, o Options) *Server {
 	o.defaults()
-	s := &Server{o: o, budget: newFrameBudget(o.BudgetBytes), conns: map[*conn]struct{}{}}
+	s := &Server{o: o, budget: newRequestBudget(o.BudgetBytes), conns: map[*conn]struct{}{}}
 	s.warnings.log = o.Logger
 	s.scratch.size = o.BudgetBytes / 16
 	s.SetLimits(Limits{Conns: o.MaxConns, ConnsPerIP: o.MaxConnsPerIP})

@@ -4,7 +4,7 @@ package listen
 type Stats struct {
 	Conns, MaxConns            int
 	Accepted, Refused, Panics  int64
-	ReceivedBytes              int64 // of whole frames, with their size prefixes
+	ReceivedBytes              int64 // of whole requests, with their size prefixes
 	CopiedBytes, SendfileBytes int64 // sent
 	BudgetUsed, BudgetBytes    int64 // memory for in-flight requests
 	BudgetWaiting              int   // connections waiting for memory

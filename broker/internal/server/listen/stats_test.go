@@ -50,10 +50,10 @@ func TestStats(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 	if st.ReceivedBytes != 8 || st.CopiedBytes != 8 {
-		t.Errorf("a frame of 4 bytes is 8 on the wire: %+v", st)
+		t.Errorf("a request of 4 bytes is 8 on the wire: %+v", st)
 	}
 	if st.BudgetBytes != 1<<20 || st.BudgetUsed == 0 || st.BudgetWaiting != 0 {
-		t.Errorf("a retained frame is not charged: %+v", st)
+		t.Errorf("a retained request is not charged: %+v", st)
 	}
 	(<-f.kept).Release()
 	connect(t, s).wantClosed()

@@ -15,11 +15,11 @@ const (
 )
 
 // Declare sets the kind of a request, unless it has one. A Session calls it in Serve, before the request takes effect.
-func (f *Frame) Declare(kind RequestKind) {
-	if f.from != nil && kind > f.from.kind() {
-		f.from.highest.Store(int32(kind))
+func (buf *RequestBuffer) Declare(kind RequestKind) {
+	if buf.from != nil && kind > buf.from.kind() {
+		buf.from.highest.Store(int32(kind))
 	}
-	f.from = nil
+	buf.from = nil
 }
 
 // traffic is the highest kind among a connection's requests. Only the reader changes it.

@@ -6,22 +6,22 @@ import (
 )
 
 // errHTTP marks an HTTP request sent to a Kafka listener.
-var errHTTP = fmt.Errorf("%w: received an HTTP request", errFrame)
+var errHTTP = fmt.Errorf("%w: received an HTTP request", errSizePrefix)
 
 // wrongProtocol recognises other protocols by their first four bytes, and returns nil if it knows none. People point
 // browsers, health checks, TLS clients and load balancers at this port, and "size 1195725856" would tell them nothing.
 // protocol is the listener's security.protocol.
 func wrongProtocol(prefix [4]byte, protocol string) error {
 	if prefix[0] == 0x16 && prefix[1] == 3 {
-		return fmt.Errorf("%w: the client uses TLS on a plaintext listener; set security.protocol=%s on the client", errFrame, protocol)
+		return fmt.Errorf("%w: the client uses TLS on a plaintext listener; set security.protocol=%s on the client", errSizePrefix, protocol)
 	}
 	switch string(prefix[:]) {
 	case "GET ", "POST", "PUT ", "HEAD", "OPTI", "DELE", "PATC", "CONN", "TRAC", "PRI ":
 		return fmt.Errorf("%w; this port serves the Kafka protocol, and http.listeners serves health and metrics", errHTTP)
 	case "PROX", "\r\n\r\n":
-		return fmt.Errorf("%w: received a PROXY protocol header, which is not supported; disable it on the load balancer", errFrame)
+		return fmt.Errorf("%w: received a PROXY protocol header, which is not supported; disable it on the load balancer", errSizePrefix)
 	case "SSH-":
-		return fmt.Errorf("%w: received an SSH handshake", errFrame)
+		return fmt.Errorf("%w: received an SSH handshake", errSizePrefix)
 	}
 	return nil
 }

@@ -19,50 +19,50 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Later frames of a size reuse the first one's memory, up to the largest pooled size, and are never copied between
+// Later requests of a size reuse the first one's memory, up to the largest pooled size, and are never copied between
 // buffers. Page faults measure off-heap memory. The race detector makes sync.Pool drop items at random, hence the build
 // tag.
-func TestFramesReuseMemory(t *testing.T) {
+func TestRequestsReuseMemory(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties the pools
 	for _, size := range []int{100, 70 << 10, 900 << 10, 3 << 20, 10 << 20} {
 		one := binary.BigEndian.AppendUint32(nil, uint32(size))
 		one = append(one, make([]byte, size)...)
-		const frames, rounds = 20, 5
+		const requests, rounds = 20, 5
 		var all []io.Reader
-		for range 2 + rounds*frames {
+		for range 2 + rounds*requests {
 			all = append(all, bytes.NewReader(one))
 		}
-		fr := &frameReader{r: io.MultiReader(all...), limit: 100 << 20, budget: newFrameBudget(100 << 20), timer: noTimer{}}
+		rr := &requestReader{r: io.MultiReader(all...), limit: 100 << 20, budget: newRequestBudget(100 << 20), timer: noTimer{}}
 		next := func() {
-			f, err := fr.next(context.Background())
+			f, err := rr.next(context.Background())
 			if err != nil || len(f.Body) != size {
-				t.Fatalf("frame of %d bytes: %v", size, err)
+				t.Fatalf("request of %d bytes: %v", size, err)
 			}
 			f.Release()
 		}
 		next()
-		next() // from now on a large frame is reserved at once
+		next() // from now on a large request is reserved at once
 		// The best round counts: a busy machine moves the test to another processor, whose pools are empty.
 		took, allocations, pages := uint64(math.MaxUint64), uint64(math.MaxUint64), int64(math.MaxInt64)
 		for range rounds {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			faulted := faults(t)
-			for range frames {
+			for range requests {
 				next()
 			}
 			pages = min(pages, faults(t)-faulted)
 			runtime.ReadMemStats(&after)
 			took, allocations = min(took, after.TotalAlloc-before.TotalAlloc), min(allocations, after.Mallocs-before.Mallocs)
 		}
-		if took > frames*256 {
-			t.Errorf("%d frames of %d bytes took %d bytes of new memory", frames, size, took)
+		if took > requests*256 {
+			t.Errorf("%d requests of %d bytes took %d bytes of new memory", requests, size, took)
 		}
-		if allocations > frames+5 { // one Frame each, and a few for the test
-			t.Errorf("%d frames of %d bytes took %d allocations", frames, size, allocations)
+		if allocations > requests+5 { // one RequestBuffer each, and a few for the test
+			t.Errorf("%d requests of %d bytes took %d allocations", requests, size, allocations)
 		}
 		if most := int64(100 + size/os.Getpagesize()); pages > most { // some for the test's stacks
-			t.Errorf("%d frames of %d bytes caused %d page faults, want at most %d", frames, size, pages, most)
+			t.Errorf("%d requests of %d bytes caused %d page faults, want at most %d", requests, size, pages, most)
 		}
 	}
 }
@@ -73,7 +73,7 @@ type pacedReader struct {
 	rate          int // bytes per second
 	now, deadline time.Duration
 	read          int
-	onBody        func() // called once, when the frame holds its whole reservation; may be nil
+	onBody        func() // called once, when the request holds its whole reservation; may be nil
 }
 
 func (p *pacedReader) Read(b []byte) (int, error) {
@@ -95,10 +95,10 @@ func (p *pacedReader) Read(b []byte) (int, error) {
 func (p *pacedReader) armBody()        { p.deadline = p.now + 30*time.Second }
 func (*pacedReader) mayStall(int) bool { return true }
 
-// A slow link may take any time for a frame, but a trickle must not hold memory that another frame waits for.
-func TestFrameDeadlineFollowsProgress(t *testing.T) {
+// A slow link may take any time for a request, but a trickle must not hold memory that another request waits for.
+func TestRequestDeadlineFollowsProgress(t *testing.T) {
 	const size = 4 << 20
-	frame := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
+	request := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
 	for _, c := range []struct {
 		rate      int
 		contended bool
@@ -106,7 +106,7 @@ func TestFrameDeadlineFollowsProgress(t *testing.T) {
 	}{{20_000, true, nil}, {2500, true, nil}, {2000, true, os.ErrDeadlineExceeded}, {2000, false, nil}, {100, false, nil}} {
 		for _, largest := range []int{0, size} {
 			synctest.Test(t, func(t *testing.T) {
-				link, budget := &pacedReader{r: bytes.NewReader(frame), rate: c.rate}, newFrameBudget(4*size)
+				link, budget := &pacedReader{r: bytes.NewReader(request), rate: c.rate}, newRequestBudget(4*size)
 				link.armBody()
 				if c.contended {
 					link.onBody = func() {
@@ -114,13 +114,13 @@ func TestFrameDeadlineFollowsProgress(t *testing.T) {
 						synctest.Wait()
 					}
 				}
-				fr := &frameReader{r: link, limit: size, budget: budget, largest: largest, timer: link}
-				f, err := fr.next(t.Context())
+				rr := &requestReader{r: link, limit: size, budget: budget, largest: largest, timer: link}
+				f, err := rr.next(t.Context())
 				if err == nil {
 					f.Release()
 				}
 				if !errors.Is(err, c.want) {
-					t.Errorf("%+v after a frame of %d bytes: got %v", c, largest, err)
+					t.Errorf("%+v after a request of %d bytes: got %v", c, largest, err)
 				}
 			})
 		}
@@ -128,21 +128,21 @@ func TestFrameDeadlineFollowsProgress(t *testing.T) {
 }
 
 // In a disk stall, complete requests hold the memory. A network outage at that time must not cost a client its connection.
-func TestStalledFrameYieldsOnlyMemoryThatBlocksOthers(t *testing.T) {
+func TestStalledRequestYieldsOnlyMemoryThatBlocksOthers(t *testing.T) {
 	const mib = 1 << 20
-	frame := append(binary.BigEndian.AppendUint32(nil, 4*mib), make([]byte, 4*mib)...)
+	request := append(binary.BigEndian.AppendUint32(nil, 4*mib), make([]byte, 4*mib)...)
 	for name, c := range map[string]struct {
 		otherStalls, wanted int64 // of 28 MiB; complete requests hold the rest
 		want                error
 	}{
-		"complete requests hold the memory":  {0, mib, nil},
-		"stalled frames hold half":           {10 * mib, mib, nil},
-		"stalled frames hold over half":      {11 * mib, mib, os.ErrDeadlineExceeded},
-		"the next frame just fits beside it": {0, 24 * mib, nil},
-		"the next frame cannot fit":          {0, 25 * mib, os.ErrDeadlineExceeded},
+		"complete requests hold the memory":    {0, mib, nil},
+		"stalled requests hold half":           {10 * mib, mib, nil},
+		"stalled requests hold over half":      {11 * mib, mib, os.ErrDeadlineExceeded},
+		"the next request just fits beside it": {0, 24 * mib, nil},
+		"the next request cannot fit":          {0, 25 * mib, os.ErrDeadlineExceeded},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			link, budget := &pacedReader{r: bytes.NewReader(frame), rate: 100}, newFrameBudget(32*mib)
+			link, budget := &pacedReader{r: bytes.NewReader(request), rate: 100}, newRequestBudget(32*mib)
 			link.armBody()
 			link.onBody = func() {
 				budget.whole.TryAcquire(budget.whole.Free())
@@ -150,8 +150,8 @@ func TestStalledFrameYieldsOnlyMemoryThatBlocksOthers(t *testing.T) {
 				go budget.whole.Acquire(t.Context(), c.wanted)
 				synctest.Wait()
 			}
-			fr := &frameReader{r: link, limit: len(frame), budget: budget, largest: len(frame), timer: link}
-			f, err := fr.next(t.Context())
+			rr := &requestReader{r: link, limit: len(request), budget: budget, largest: len(request), timer: link}
+			f, err := rr.next(t.Context())
 			if err == nil {
 				f.Release()
 			}
@@ -164,17 +164,17 @@ func TestStalledFrameYieldsOnlyMemoryThatBlocksOthers(t *testing.T) {
 
 // Clients that send only a size prefix cannot keep the memory for first parts from the others.
 func TestStalledFirstPartYields(t *testing.T) {
-	frame := append(binary.BigEndian.AppendUint32(nil, 1<<20), make([]byte, 1<<20)...)
+	request := append(binary.BigEndian.AppendUint32(nil, 1<<20), make([]byte, 1<<20)...)
 	synctest.Test(t, func(t *testing.T) {
-		budget := newFrameBudget(8 * firstBytes)
-		link := &pacedReader{r: bytes.NewReader(frame), rate: 100}
+		budget := newRequestBudget(8 * firstBytes)
+		link := &pacedReader{r: bytes.NewReader(request), rate: 100}
 		link.armBody()
-		fr := &frameReader{r: io.MultiReader(io.LimitReader(link, 5), readerFunc(func(b []byte) (int, error) {
+		rr := &requestReader{r: io.MultiReader(io.LimitReader(link, 5), readerFunc(func(b []byte) (int, error) {
 			go budget.parts.Acquire(t.Context(), firstBytes)
 			synctest.Wait()
 			return 0, os.ErrDeadlineExceeded
-		})), limit: len(frame), budget: budget, timer: link}
-		if _, err := fr.next(t.Context()); !errors.Is(err, os.ErrDeadlineExceeded) || budget.parts.stalled.Load() != 0 {
+		})), limit: len(request), budget: budget, timer: link}
+		if _, err := rr.next(t.Context()); !errors.Is(err, os.ErrDeadlineExceeded) || budget.parts.stalled.Load() != 0 {
 			t.Errorf("got %v, and %d bytes still count as stalled", err, budget.parts.stalled.Load())
 		}
 	})
@@ -194,19 +194,19 @@ func faults(t *testing.T) int64 {
 	return u.Minflt
 }
 
-// FuzzFrames reads arbitrary bytes in arbitrary chunks. Complete frames within the limit arrive intact, the first other
-// frame is an error, and the budget is fully released in every case (L2, L5).
-func FuzzFrames(f *testing.F) {
+// FuzzRequests reads arbitrary bytes in arbitrary chunks. Complete requests within the limit arrive intact, the first other
+// request is an error, and the budget is fully released in every case (L2, L5).
+func FuzzRequests(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 3, 'a', 'b', 'c', 0, 0, 0, 0, 0, 0, 0, 9, 'x'}, uint16(2))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff}, uint16(1))
 	f.Add(append([]byte{0, 1, 0x86, 0xa0}, make([]byte, 100_000)...), uint16(4096)) // in more than one step
 	f.Add([]byte{0, 0xf0, 0, 0, 1}, uint16(100))                                    // truncated
 	f.Fuzz(func(t *testing.T, in []byte, chunk uint16) {
 		const limit, most = 16 << 20, 64 << 20
-		b := newFrameBudget(most)
-		fr := &frameReader{r: &chunkedReader{bytes.NewReader(in), int(chunk)}, limit: limit, budget: b, timer: noTimer{}}
+		b := newRequestBudget(most)
+		rr := &requestReader{r: &chunkedReader{bytes.NewReader(in), int(chunk)}, limit: limit, budget: b, timer: noTimer{}}
 		for rest := in; ; {
-			got, err := fr.next(context.Background())
+			got, err := rr.next(context.Background())
 			n := int64(-1)
 			if len(rest) >= 4 {
 				n = int64(int32(binary.BigEndian.Uint32(rest)))
@@ -221,7 +221,7 @@ func FuzzFrames(f *testing.F) {
 				break
 			}
 			if !bytes.Equal(got.Body, rest[4:4+n]) || cap(got.Body) != int(n) {
-				t.Fatalf("a frame of %d bytes differs", n)
+				t.Fatalf("a request of %d bytes differs", n)
 			}
 			rest = rest[4+n:]
 			got.Release()
