@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/server/health"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // controlledShutdownTimeout is how long shutdown waits for leadership to move to other brokers after its last progress.
@@ -112,10 +113,7 @@ func (o *membership) controlledShutdown(e *engine.Engine) {
 	if !hasActivePeer(i, o.node()) || o.topics.Await(ctx, i.Index()) != nil {
 		return
 	}
-	select {
-	case <-time.After(redirectPeriod):
-	case <-ctx.Done():
-	}
+	_ = sleep.For(ctx, redirectPeriod)
 }
 
 // hasActivePeer reports whether clients have another broker to go to.

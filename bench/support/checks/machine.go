@@ -17,6 +17,7 @@ import (
 
 	"github.com/streambus/streambus/bench/support/cpufreq"
 	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Thresholds. They limit noise; they do not require any particular speed.
@@ -73,9 +74,7 @@ func (s system) sampleCPU(ctx context.Context, window time.Duration) (busy, stea
 	if err != nil {
 		return 0, 0, false
 	}
-	select {
-	case <-time.After(window):
-	case <-ctx.Done():
+	if sleep.For(ctx, window) != nil {
 		return 0, 0, false
 	}
 	after, err := s.cpuTimes()

@@ -24,6 +24,7 @@ import (
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/inspect/show"
 	"github.com/streambus/streambus/engine/repair"
+	"github.com/streambus/streambus/internal/text"
 )
 
 func logCommand() *cobra.Command {
@@ -376,11 +377,7 @@ func refuseRevival(dir string, logs []string) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	const maxNamed = 20
-	names := strings.Join(logs[:min(len(logs), maxNamed)], ", ")
-	if len(logs) > maxNamed {
-		names += fmt.Sprintf(" and %d more", len(logs)-maxNamed)
-	}
+	names := text.Abridge(logs, 20, ", ")
 	advice := "To accept that, repeat the command with --allow-deleted-records"
 	if exists(dir, metalog.MemberFileName) {
 		advice += ". To avoid it, start this broker with an empty directory, if other brokers have in-sync replicas of all its partitions"

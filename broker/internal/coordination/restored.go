@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/coordination/txn"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // A restored data directory lacks what the broker acknowledged after the backup, so a producer that kept running could commit
@@ -58,9 +59,7 @@ func (c *Coordinators) finishRestore(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, dropTimeout)
 		defer cancel()
 		for slices.ContainsFunc(c.Txns.Loaded(), (*txn.Coordinator).HasIDs) {
-			select {
-			case <-time.After(5 * time.Millisecond):
-			case <-ctx.Done():
+			if sleep.For(ctx, 5*time.Millisecond) != nil {
 				c.Logger.Warn("the data directory is restored, and some of its transactions cannot end yet; their producers " +
 					"are fenced, and the next start fences all transactional producers again; check for offline partitions or a full disk")
 				return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/script"
@@ -329,11 +330,7 @@ func summary(p *plan.Plan) string {
 		d += s.Duration()
 		n += s.Records()
 	}
-	word := "scenarios"
-	if len(p.Scenarios) == 1 {
-		word = "scenario"
-	}
-	return fmt.Sprintf("%d %s, %s records in %s", len(p.Scenarios), word, humanize.Count(n), plan.FormatDuration(d))
+	return fmt.Sprintf("%s, %s records in %s", text.Plural(len(p.Scenarios), "scenario"), humanize.Count(n), plan.FormatDuration(d))
 }
 
 // checkJSON prints the diagnostics of all scripts as one list.

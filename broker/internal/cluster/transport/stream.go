@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/sockets"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -91,10 +92,7 @@ func (s *Stream) run() {
 			}
 			probes = exitProbes
 		}
-		select {
-		case <-time.After(reconnectBackoff):
-		case <-s.ctx.Done():
-		}
+		_ = sleep.For(s.ctx, reconnectBackoff)
 		for len(s.out) > 0 { // stale by now
 			<-s.out
 		}

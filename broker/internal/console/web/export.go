@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/console/content"
 	"github.com/streambus/streambus/broker/internal/console/search"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Limits of an export, which is built in memory so that an error never leaves a file that looks complete (W9, W12).
@@ -81,9 +82,7 @@ func (r *request) export(s recordSearch, write func(*content.Record) (room bool)
 		} else if time.Until(deadline) < step.Throttle {
 			return n, false, nil
 		}
-		select {
-		case <-time.After(step.Throttle):
-		case <-r.ctx.Done():
+		if sleep.For(r.ctx, step.Throttle) != nil {
 			return n, false, r.ctx.Err()
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // instance is the coordinator of one partition for one leader epoch.
@@ -63,10 +64,7 @@ func (t *instance[C]) run(d *Directory[C], previous <-chan struct{}) {
 			close(t.failed)
 		}
 		d.Logger.Error("coordinator failed to load its state", "log", t.log.Log().Name(), "err", err)
-		select {
-		case <-time.After(retryBackoff):
-		case <-t.ctx.Done():
-		}
+		_ = sleep.For(t.ctx, retryBackoff)
 	}
 }
 

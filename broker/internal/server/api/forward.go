@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/server/listen"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -195,9 +196,7 @@ func forwardWithRetry(ctx context.Context, r *request, partial wire.Message,
 			if merge == nil {
 				return partial, nil
 			}
-			select {
-			case <-time.After(controllerRetryDelay):
-			case <-ctx.Done():
+			if sleep.For(ctx, controllerRetryDelay) != nil {
 				return partial, nil
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/tier/format"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 // Metadata is the cluster's metadata. meta.Store implements it.
@@ -93,9 +94,7 @@ func (c *Controller) repeat(ctx context.Context, name string, intervals int, fai
 				c.report(name, failure, err)
 			}
 		}
-		select {
-		case <-time.After(min(interval, pollInterval)):
-		case <-ctx.Done():
+		if sleep.For(ctx, min(interval, pollInterval)) != nil {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/bucket"
+	"github.com/streambus/streambus/internal/sleep"
 )
 
 const (
@@ -29,10 +30,8 @@ func retry(ctx context.Context, f func() (final bool, err error)) error {
 		if err == nil || final || n == maxAttempts || errors.Is(err, bucket.ErrNotFound) {
 			return err
 		}
-		select {
-		case <-time.After(firstBackoff<<(n-1) + rand.N(firstBackoff)):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := sleep.For(ctx, firstBackoff<<(n-1)+rand.N(firstBackoff)); err != nil {
+			return err
 		}
 	}
 }

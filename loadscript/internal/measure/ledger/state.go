@@ -3,6 +3,7 @@ package ledger
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 )
@@ -87,7 +88,7 @@ type Counts struct {
 func (t *Topic) State() State {
 	s := State{Topic: t.name, Partitions: t.Partitions(), RunID: t.runID, Keys: t.keyState()}
 	for _, streams := range t.streams {
-		for _, producer := range sortedKeys(streams) {
+		for _, producer := range slices.Sorted(maps.Keys(streams)) {
 			l := streams[producer]
 			l.mu.Lock()
 			if sent := l.sent.Load(); sent > 0 {

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -306,7 +307,7 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 			aborted = abortedIn(streams)
 		}
 		p.mu.Lock()
-		for _, producer := range sortedKeys(streams) {
+		for _, producer := range slices.Sorted(maps.Keys(streams)) {
 			stream := streams[producer]
 			stream.mu.Lock()
 			g := gap{reader: r, part: p, stream: stream, set: p.stream(producer), aborted: aborted, logStart: start, found: &gaps}
@@ -355,13 +356,4 @@ func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts,
 		p.mu.Unlock()
 	}
 	return view, c, gone
-}
-
-func sortedKeys(streams map[uint32]*Stream) []uint32 {
-	keys := make([]uint32, 0, len(streams))
-	for k := range streams {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

@@ -1,6 +1,7 @@
 package omb
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -392,7 +393,7 @@ var invalidTopicChars = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
 
 // plan converts the workload to one scenario, preceded by a producer-only one if it has a backlog.
 func (r *parser) plan(w *workload, d *driver) *plan.Plan {
-	name := firstNonEmpty(w.Name, strings.TrimSuffix(filepath.Base(r.path), filepath.Ext(r.path)))
+	name := cmp.Or(w.Name, strings.TrimSuffix(filepath.Base(r.path), filepath.Ext(r.path)))
 	p := &plan.Plan{Script: r.path, Title: "workload of the Open Messaging Benchmark: " + name}
 	value := plan.Value{Kind: "bytes", Size: w.MessageSize, Compressible: 1 - w.RandomBytesRatio}
 	if !w.UseRandomizedPayloads {
@@ -403,7 +404,7 @@ func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 	s := plan.Scenario{Name: name, Pos: r.pos(r.at["name"]), Arrivals: plan.Uniform, Drain: drain, Seed: 1, Stages: []plan.Stage{},
 		Verify: d.invariants()}
 	base := strings.Trim(invalidTopicChars.ReplaceAllString(name, "-"), "-.")
-	base = firstNonEmpty(base[:min(len(base), 200)], "omb")
+	base = cmp.Or(base[:min(len(base), 200)], "omb")
 	for i := range w.Topics {
 		t := plan.Topic{Name: fmt.Sprintf("%s-%d", base, i), Pos: r.pos(r.at["topics"]),
 			Partitions: w.PartitionsPerTopic, Replication: d.replication, Config: d.topic}
@@ -505,13 +506,6 @@ func (w *workload) key() plan.Key {
 }
 
 func minutes(m float64) time.Duration { return time.Duration(math.Round(m * float64(time.Minute))) }
-
-func firstNonEmpty(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
-}
 
 func textField(field func(*workload) *string) func(*workload, *yaml.Node) error {
 	return func(w *workload, v *yaml.Node) error {

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -376,7 +377,7 @@ func unpackVerify(c *conv, v starlark.Value) any {
 		if n := diag.Nearest(string(s), append(invariantNames(), "auto")); n == "auto" {
 			p.suggest = `"auto"`
 		} else if n != "" || slices.Contains(invariantNames(), string(s)) {
-			p.suggest = fmt.Sprintf("[%s()]", firstNonEmpty(n, string(s)))
+			p.suggest = fmt.Sprintf("[%s()]", cmp.Or(n, string(s)))
 		}
 		c.reject(p)
 		return verifyChoice{}
@@ -411,13 +412,6 @@ func invariantNames() (names []string) {
 		names = append(names, string(v))
 	}
 	return names
-}
-
-func firstNonEmpty(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }
 
 // limit is a threshold or trend that is not yet bound to a scenario; its rate may still be in bytes.

@@ -3,6 +3,7 @@ package assign
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -64,12 +65,7 @@ func subscribers(members []Member, partitions map[ID]int32) map[ID][]int {
 }
 
 func sortedTopics(of map[ID][]int) []ID {
-	out := make([]ID, 0, len(of))
-	for t := range of {
-		out = append(out, t)
-	}
-	slices.SortFunc(out, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
-	return out
+	return slices.SortedFunc(maps.Keys(of), func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
 }
 
 // Range assigns each topic in contiguous ranges; the first members get one extra partition if it does not divide evenly
