@@ -29,7 +29,7 @@ type Stats struct {
 
 	Decisions  Decisions
 	Disk       DiskStatus
-	Background [9]Background // The length is part of the Go API, so a further task needs a new field.
+	Background []Background // one for each kind of background I/O
 
 	SmallCacheUsed, LargeCacheUsed int64 // bytes of memory that the tail caches hold
 	CachedReads, FileReads         int64 // nonempty results of Log.Read, from those caches and from segments
@@ -125,7 +125,7 @@ func (e *Engine) Stats() Stats {
 		}
 	}
 	for t, x := range e.pacer.Totals() {
-		s.Background[t] = Background{pace.Task(t).String(), x.Bytes, x.Urgent, x.Delayed}
+		s.Background = append(s.Background, Background{pace.Task(t).String(), x.Bytes, x.Urgent, x.Delayed})
 	}
 	if at := e.count.lastCheckpoint.Load(); at != 0 {
 		s.LastCheckpoint = time.Unix(0, at)

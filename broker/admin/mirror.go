@@ -29,9 +29,6 @@ type MirrorOptions struct {
 	// KeepDeleted is the least time that the target keeps the copy of a deleted topic. 0 selects DefaultKeepDeleted.
 	KeepDeleted time.Duration
 
-	// Deprecated: Use ACLs.
-	Rules bool
-
 	// Show receives the progress once a second, and each note once. It may be nil.
 	Show func(rows []MirrorRow, notes []string)
 	// Report receives the verification table with which Until and Cutover end. It may be nil.
@@ -184,7 +181,7 @@ func (c *Client) asSource() *mirror.Cluster {
 }
 
 func (o MirrorOptions) options() (mirror.Options, error) {
-	out := mirror.Options{Topics: o.Topics, Replicas: o.Replicas, ACLs: o.ACLs || o.Rules, Once: o.Until, Force: o.Force,
+	out := mirror.Options{Topics: o.Topics, Replicas: o.Replicas, ACLs: o.ACLs, Once: o.Until, Force: o.Force,
 		Rehearse: o.Rehearse, OpenDeleted: o.OpenDeleted, KeepDeleted: o.KeepDeleted}
 	switch {
 	case o.Rehearse && o.Force:

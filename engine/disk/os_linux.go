@@ -45,15 +45,6 @@ func Written(f File, size int64) int64 {
 	return size
 }
 
-// Prefetch starts loading a range into the page cache without waiting. The next read reports any error.
-//
-// Deprecated: the engine reads ahead into its own memory.
-func Prefetch(f File, off, n int64) {
-	if fd, ok := f.Descriptor(); ok {
-		_ = unix.Fadvise(int(fd), off, n, unix.FADV_WILLNEED)
-	}
-}
-
 // OpenDirect implements DirectOpener.
 func (OS) OpenDirect(name string) (File, error) { return openOS(name, os.O_RDWR|unix.O_DIRECT) }
 

@@ -26,11 +26,6 @@ func blockBytes(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 // InMemory cannot tell whether a file system has a disk.
 func InMemory(string) bool { return false }
 
-// Prefetch does nothing: the next read loads the range.
-//
-// Deprecated: the engine reads ahead into its own memory.
-func Prefetch(File, int64, int64) {}
-
 // CacheIsOpaque reports whether f is a file of the kernel, which cannot tell what it has cached.
 func CacheIsOpaque(f File) bool {
 	_, ok := f.Descriptor()

@@ -14,6 +14,4 @@
 //	visibility.go       whether ACLs hide topics from the user
 //	advertised.go       whether the addresses that a cluster advertises lead to it
 //	errors.go           whether a cluster lacks a request, or a connection has failed
-//
-// This package is not part of the promised Go API.
 package client

@@ -7,6 +7,4 @@
 //
 // The first way cannot use b.Loop, which would stop the timer while records are in flight. So the testing package calls
 // the benchmark once for each b.N, and a Scope keeps the case's files and connections between those calls.
-//
-// This package is not part of the promised Go API.
 package benchrun

@@ -8,8 +8,6 @@
 //	if checks.Fatal(results) { … }
 //
 // A check that cannot determine its value passes, with Current set to "unknown".
-//
-// This package is not part of the promised Go API.
 package checks
 
 import (

@@ -15,8 +15,6 @@
 //	cpufreq/policy*/         scaling_{driver,governor,available_governors,max_freq}, affected_cpus, cpuinfo_max_freq
 //	cpufreq/boost            1 on, 0 off
 //	intel_pstate/no_turbo    1 off, 0 on; intel_pstate has no boost file
-//
-// This package is not part of the promised Go API.
 package cpufreq
 
 import (

@@ -3,8 +3,6 @@
 //
 // The gate passes only if every row excludes a regression beyond its margin. A significance test alone would pass
 // whatever noise hides.
-//
-// This package is not part of the promised Go API.
 package regression
 
 import (

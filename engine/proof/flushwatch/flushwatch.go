@@ -1,6 +1,4 @@
 // Package flushwatch lets a test wait until the engine has flushed a log.
-//
-// This package is not part of the promised Go API.
 package flushwatch
 
 import (

@@ -1,7 +1,5 @@
 // Package groups looks up the groups of any Kafka cluster, whatever their types. Each type has its own request, which
 // reports a group of another type as missing, so a tool that sends only some of them overlooks running applications.
-//
-// This package is not part of the promised Go API.
 package groups
 
 import (

@@ -1,7 +1,5 @@
 // Package registryclient is the client of a schema registry with Confluent's REST API that both programs use. It knows
 // the API's paths, contexts and references. Each program adds the advice that names its own flags to the errors.
-//
-// This package is not part of the promised Go API.
 package registryclient
 
 import (
