@@ -140,9 +140,9 @@ test-often: ## make test with fresh property seeds, then each test of at most 0.
 	$(TESTED) -often $(TIMES) $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-portable
-test-portable: ## compile for macOS, and make test for the engine and the broker with the system calls that macOS uses; PACKAGES=
-	GOOS=darwin GOARCH=arm64 $(GO) build ./broker/cmd/streambus ./broker/brokertest ./loadscript/cmd/loadscript
-	GOOS=darwin GOARCH=arm64 $(GO) vet ./engine/... ./broker/... ./loadscript/...
+test-portable: ## build and vet everything for macOS, and make test for the engine and the broker with the system calls that macOS uses; PACKAGES=
+	GOOS=darwin GOARCH=arm64 $(GO) build ./...
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
 	$(TESTED) -tags portable $(TEST) $(or $(PACKAGES),./engine/... ./broker/...)
 
 .PHONY: test-uring

@@ -1,7 +1,7 @@
 // Package bare provides I/O baselines: minimal programs that do only the I/O of a storage engine. A benchmark runs them
 // with the same records, writers and file system to show how close the engine comes to the machine's limit.
 //
-// They have no recovery, ordering, batches or offsets, and import nothing from this module.
+// They have no recovery, ordering, batches or offsets, and import nothing from this module. They need Linux.
 //
 //	PerRecord     each writer writes and syncs its own record: no group commit
 //	GroupCommit   a queue, one write, one sync, wake all: group commit and nothing else

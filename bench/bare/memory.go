@@ -1,3 +1,5 @@
+//go:build linux
+
 package bare
 
 import (
@@ -69,9 +71,6 @@ func KeepBacked(want int64) (bytes int64, release func(), err error) {
 	}
 	return bytes, release, nil
 }
-
-// Filling reports whether the storage and client suites back memory first. FILL=0 in the environment turns that off.
-func Filling() bool { return os.Getenv("FILL") != "0" }
 
 // Fill backs memory for the page cache until the process exits, if Filling. Only the first call does anything.
 var Fill = sync.OnceValue(func() (err error) {

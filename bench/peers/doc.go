@@ -1,3 +1,5 @@
+//go:build linux
+
 // Peers compares StreamBus with other brokers: in one run, on one disk, with the same payloads, in interleaved rounds.
 //
 //	bin/peers [-round 1s] [-count 3] [-mib 3200] [-tls] [-loads short,1MB,…] [-baseline PROGRAM] [kafka nats | none]

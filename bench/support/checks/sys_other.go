@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Fallbacks for Linux-only system calls. The broker needs Linux, but loadscript does not.
+// Fallbacks for Linux-only system calls.
 
 func newRing() (int, error) { return -1, unix.ENOSYS }
 
