@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -60,9 +59,6 @@ func (o *runOptions) ownCluster(p *plan.Plan) (cluster.Options, error) {
 	if err == nil && len(o.Brokers) > 0 && o.Cluster.cluster != "" {
 		err = usagef("--cluster %s and --brokers are mutually exclusive", o.Cluster.cluster)
 	}
-	if err == nil && len(o.Brokers) == 0 && own.Kind == cluster.StreamBus && runtime.GOOS != "linux" {
-		err = usagef("the embedded StreamBus broker requires Linux: use --brokers, or start Apache Kafka with --cluster kafka:1")
-	}
 	return own, err
 }
 
@@ -78,7 +74,7 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 				o.Config = []string{fmt.Sprint("autopilot.delay.ms=", max(delay, time.Second).Milliseconds())}
 			}
 		}
-		o.Links = o.Links || p.Scenarios[i].Injects(plan.OnLink)
+		o.Links = o.Links || (cluster.CanLink && p.Scenarios[i].Injects(plan.OnLink))
 		o.Failpoints = o.Failpoints || p.Scenarios[i].Injects(plan.OnFailpoint)
 	}
 	if f.cluster == "" {
@@ -117,7 +113,7 @@ func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 	a := plan.Capabilities{
 		Name: "one StreamBus broker", Brokers: o.Nodes, MaxLocal: o.Nodes,
 		Faults: append(links, plan.FaultKinds(plan.OnProcess)...), Roles: plan.TargetKinds, CanIsolate: true,
-		Hint: fmt.Sprintf("loadscript run --cluster local:%d …", o.Nodes+1),
+		Hint: fmt.Sprintf("loadscript run --cluster local:%d …", o.Nodes+1), LinksNeedLinux: o.Nodes > 1 && !cluster.CanLink,
 	}
 	if o.Nodes > 1 {
 		a.Name = fmt.Sprintf("%d StreamBus brokers", o.Nodes)

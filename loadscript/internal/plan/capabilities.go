@@ -16,6 +16,9 @@ type Capabilities struct {
 	CanIsolate bool     // a broker can be isolated from its peers, or there is only one
 	Unmeasured string   // prefix of the metrics that the run cannot measure; empty = it measures all
 	Hint       string   // suggested fix: "run it with --cluster kafka:3"
+
+	// LinksNeedLinux is set if the run starts several brokers on a system on which it cannot proxy their links to each other.
+	LinksNeedLinux bool
 }
 
 // CheckOn returns the parts of the plan that the cluster does not support. An unsupported fault is an error and is
@@ -74,6 +77,11 @@ func checkSupported(found *problems, f *Fault, a Capabilities) {
 		found.add(f.Pos, "", msg, hint)
 		return
 	}
+	if a.LinksNeedLinux && f.affectsBrokerLinks() {
+		found.add(f.Pos, "", fmt.Sprintf("fault.%s on the links between %s needs Linux; target a client, or start one broker", f.Kind, a.Name),
+			`target.client("produce:orders")`)
+		return
+	}
 	for _, t := range slices.Concat(f.Targets, f.To) {
 		if f.Kind == FaultPartition && t.Kind != "client" && !a.CanIsolate {
 			found.add(t.Pos, "", fmt.Sprintf("fault.partition must also isolate target.%s from the other brokers, but on %s inter-broker traffic does not pass through this run's proxy", t.Kind, a.Name),
@@ -92,4 +100,10 @@ func checkSupported(found *problems, f *Fault, a Capabilities) {
 			found.add(t.Pos, "", fmt.Sprintf("target.%s cannot be found on %s", t.Kind, a.Name), a.Hint)
 		}
 	}
+}
+
+// affectsBrokerLinks reports whether f is a network fault with a broker at both ends. Without To, the other end is everyone.
+func (f *Fault) affectsBrokerLinks() bool {
+	isBroker := func(t Target) bool { return t.Kind != "client" }
+	return f.Scope() == OnLink && slices.ContainsFunc(f.Targets, isBroker) && (len(f.To) == 0 || slices.ContainsFunc(f.To, isBroker))
 }

@@ -67,3 +67,26 @@ func TestCheckOn(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyFaultsBetweenBrokersNeedLinux(t *testing.T) {
+	mac := Capabilities{Name: "3 StreamBus brokers", Brokers: 3, MaxLocal: 3, Roles: TargetKinds, CanIsolate: true,
+		Faults: FaultKinds(OnProcess, OnLink, OnFailpoint, OnData), LinksNeedLinux: true}
+	broker, client := []Target{{Kind: "broker", ID: 1}}, []Target{{Kind: "client"}}
+	for name, c := range map[string]struct {
+		fault   Fault
+		refused bool
+	}{
+		"a broker's links":      {Fault{Kind: FaultLatency, Targets: broker}, true},
+		"between two brokers":   {Fault{Kind: FaultPartition, Targets: broker, To: []Target{{Kind: "broker", ID: 2}}}, true},
+		"a random choice":       {Fault{Kind: FaultRandom, Choices: []Fault{{Kind: FaultPartition, Targets: broker}}}, true},
+		"a client's links":      {Fault{Kind: FaultLatency, Targets: client}, false},
+		"from broker to client": {Fault{Kind: FaultPartition, Targets: broker, To: client}, false},
+		"a process":             {Fault{Kind: FaultPause, Targets: broker}, false},
+		"a disk":                {Fault{Kind: FaultSlowDisk, Targets: broker}, false},
+	} {
+		p := Plan{Scenarios: []Scenario{{Faults: []Fault{c.fault}}}}
+		if problems := p.CheckOn(mac); (len(problems) > 0) != c.refused {
+			t.Errorf("%s: problems %v; want refused = %t", name, problems, c.refused)
+		}
+	}
+}

@@ -2,9 +2,14 @@ package cluster
 
 import (
 	"fmt"
+	"runtime"
 
 	"github.com/streambus/streambus/loadscript/internal/run/proxy"
 )
+
+// CanLink says whether Options.Links works on this system. Each link has its own loopback address, and only Linux
+// answers at all of 127.0.0.0/8 without configuration.
+const CanLink = runtime.GOOS == "linux"
 
 // linkAddr returns the host of the link from one node to another.
 func linkAddr(from, to int) string { return fmt.Sprintf("127.77.%d.%d", from, to) }

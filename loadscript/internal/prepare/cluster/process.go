@@ -12,8 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/streambus/streambus/internal/child"
 )
 
@@ -75,7 +73,7 @@ func (p *process) terminate(limit time.Duration) bool {
 // stateLimit bounds the wait for the kernel to have stopped or continued all threads of a process.
 const stateLimit = 10 * time.Second
 
-// freeze stops or continues the process and waits until /proc shows the new state.
+// freeze stops or continues the process and waits until the kernel reports the new state.
 func (p *process) freeze(ctx context.Context, stop bool) error {
 	sig, verb := syscall.SIGCONT, "continue"
 	if stop {
@@ -84,16 +82,13 @@ func (p *process) freeze(ctx context.Context, stop bool) error {
 	p.Signal(sig)
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
-	proc, err := procfs.NewProc(p.Pid())
-	if err == nil {
-		err = p.Await(ctx, func() error {
-			stat, err := proc.Stat()
-			if err == nil && (stat.State == "T") != stop {
-				return fmt.Errorf("it is in state %s", stat.State)
-			}
-			return err
-		})
-	}
+	err := p.Await(ctx, func() error {
+		stopped, err := isStopped(p.Pid())
+		if err == nil && stopped != stop {
+			return errors.New("its state has not changed")
+		}
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("cluster: process %d did not %s: %w", p.Pid(), verb, err)
 	}
