@@ -69,8 +69,8 @@ func (a application) run(t *testing.T, arguments, reason string) *report.Scenari
 	source := fmt.Sprintf(`name = %q
 crash = [fault.restart_application(at = "3s")]
 def invoices(timeout):
-    return replies(name + "-out", match = "field:id", reply_match = "field:order", timeout = timeout,
-        expect = ["field:total == request.field:amount"])
+    return replies(name + "-out", match = "value.id", reply_match = "value.order", timeout = timeout,
+        expect = ["value.total == request.value.amount"])
 scenario("billing", produce(name + "-in", key = gen.uuid(), value = {"id": gen.uuid(), "amount": gen.int(1, 500)}, linger = "100ms"), %s)`,
 		a.name, arguments)
 	var flags []string
@@ -160,18 +160,18 @@ order = {
 }
 out, dead = name + "-out", name + "-dead"
 def outputs(topic, **more):
-    return replies(topic, match = "field:id", timeout = "10s", **more)
+    return replies(topic, match = "value.id", timeout = "10s", **more)
 def invoices(topic, **more):
-    return outputs(topic, reply_match = {out: "field:order"}, expect = {out: ["field:total == request.field:amount"]}, **more)
-scenario("shop", produce(name + "-in", key = keys.field("customer"), value = order, transaction = txn(records = 50, abort = "30%%")),
+    return outputs(topic, reply_match = {out: "value.order"}, expect = {out: ["value.total == request.value.amount"]}, **more)
+scenario("shop", produce(name + "-in", key = order["customer"], value = order, transaction = txn(records = 50, abort = "30%%")),
     watch(name), %s rate = "50/s", duration = "5s")`
 
 func (a application) testShop(t *testing.T) {
 	t.Parallel()
 	const (
 		atLeastOnce = `thresholds = ["reply.repeated <= 1k"],`
-		items       = `outputs(out, count = "field:items", distinct = "field:sku", expect = ["field:sku in request.field:items[].sku"]),`
-		routes      = `invoices(out, when = ["field:amount > 0"]), outputs(dead, when = ["field:amount <= 0"]),`
+		items       = `outputs(out, count = "value.items", distinct = "value.sku", expect = ["value.sku in request.value.items[].sku"]),`
+		routes      = `invoices(out, when = ["value.amount > 0"]), outputs(dead, when = ["value.amount <= 0"]),`
 		either      = `invoices([out, dead]), thresholds = ["reply.diverted_rate < 100%"],`
 		eitherAgain = `invoices([out, dead]), thresholds = ["reply.diverted_rate < 100%", "reply.repeated <= 1k"],`
 		hook        = "verify hook"
@@ -187,7 +187,7 @@ func (a application) testShop(t *testing.T) {
 		{"dead-letter", "drops", routes, "reply.missing", "-dead\""},
 		{"dead-letter", "bills-rejects", routes, "reply.wrong", "does not meet when"},
 		{"dead-letter", "bills-rejects", either, "reply.repeated", "is a duplicate"},
-		{"dead-letter", "retries-double", eitherAgain, "reply.wrong", "expected field:total"},
+		{"dead-letter", "retries-double", eitherAgain, "reply.wrong", "expected value.total"},
 		{"count", "correct", "", "", ""},
 		{"count", "counts-twice", "", hook, "the counts grew by"},
 		{"sink", "correct", "", "", ""},

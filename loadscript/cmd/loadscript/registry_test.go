@@ -57,7 +57,7 @@ func securedRegistry(t *testing.T, dir string) *httptest.Server {
 			{"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}]}`),
 		"s.star": []byte(`
 event = gen.avro("e.avsc", gen.json({"id": gen.seq(), "at": gen.now()}))
-scenario("s", produce(topic("in", partitions = 4), value = event, key = keys.field("id")),
+scenario("s", produce(topic("in", partitions = 4), value = event, key = event["id"]),
     process("in", to = topic("out", partitions = 4, keep = True), group = "g", members = 2, value = event),
     rate = "200/s", duration = "300ms", thresholds = ["produce.latency.max < 1m"])
 `),

@@ -30,7 +30,7 @@ func TestATopicOfLibrdkafkaIsLoadedWithItsKeys(t *testing.T) {
 	d.write("keys", strings.Join(names, "\n"))
 	d.write("c", strings.Join(captured, ""))
 	config := " --command-config " + d.write("client.properties", "partitioner=consistent_random")
-	const flow, load = `produce("t", key = keys.file("keys"), value = {"n": 1}`, `), executor = records(40)`
+	const flow, load = `produce("t", key = gen.file("keys"), value = {"n": 1}`, `), executor = records(40)`
 
 	c.expect(d.run(flow+load), plan.ExitConfig, `partitioner\s+=\s+"consistent_random"`)
 	c.expect(d.run(flow+`, partitioner = "fnv1a"`+load)+config, plan.ExitConfig, "partitioner is not applied")

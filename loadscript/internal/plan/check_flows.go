@@ -123,30 +123,16 @@ func nextPowerOfTwo(n int) int {
 func (c *flowChecker) key(p *Produce) {
 	k := p.Key
 	switch k.Kind {
-	case "none", "captured":
+	case "none", "captured", "field", "file":
 		return
 	case "sequential":
 		if k.N >= 0 {
 			return // 0 = a unique key per record
 		}
 	case "round_robin", "uniform":
-	case "field":
-		if k.Path == "" {
-			c.add(p.Pos, "key", "keys.field needs the name of the field that holds the key", `keys.field("customer")`)
-		}
-		if !p.Value.Is(Structured) {
-			c.add(p.Pos, "key", fmt.Sprintf("keys.field(%q) needs JSON values, got %s", k.Path, p.Value.describe()),
-				`value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
-		}
-		return
 	case "generated":
 		if k.Value == nil || k.Value.Kind == ValueFiller {
 			c.add(p.Pos, "key", "needs a generator that yields a value of its own", "key = gen.uuid()")
-		}
-		return
-	case "file":
-		if len(k.Pool) == 0 {
-			c.add(p.Pos, "key", fmt.Sprintf("there are no keys in %s", k.Path), `keys.file("customers.txt")`)
 		}
 		return
 	case "zipf":

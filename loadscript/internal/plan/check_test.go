@@ -124,7 +124,6 @@ func TestCheckFinds(t *testing.T) {
 		{"does not fit into a batch", "value", func(_ *Plan, s *Scenario) {
 			s.Produce[0].Headers = []Header{{Key: "h", Value: Value{Kind: "text", Size: 1 << 20}}}
 		}},
-		{"no keys in", "key", func(_ *Plan, s *Scenario) { s.Produce[0].Key = Key{Kind: "file", Path: "x"} }},
 		{"transactions need", "transaction", func(_ *Plan, s *Scenario) {
 			s.Produce[0].Transaction, s.Produce[0].Idempotent = &Txn{Records: 5}, false
 		}},
@@ -250,5 +249,16 @@ func TestCheckAcceptsEarlierProducer(t *testing.T) {
 	p.Scenarios = append(p.Scenarios, second)
 	if problems := p.Check(); problems != nil {
 		t.Fatalf("rejected: %+v", problems)
+	}
+}
+
+// A merge checks the plans in segment files, whose keys may be of kinds that no script can create.
+func TestStoredKindsOfKeysAreValid(t *testing.T) {
+	for _, k := range []Key{{Kind: "field", Path: "customer.id"}, {Kind: "file", Path: "keys.txt", N: 2}} {
+		p := validPlan()
+		p.Scenarios[0].Produce[0].Key = k
+		if problems := p.Check(); problems != nil || !strings.Contains(k.describe(), k.Path) {
+			t.Errorf("%s: %+v", k.describe(), problems)
+		}
 	}
 }

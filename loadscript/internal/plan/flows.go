@@ -3,7 +3,6 @@ package plan
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -136,7 +135,7 @@ func (s *Scenario) MeasuresByTimestamp() bool {
 // it has sent each entry twice.
 func (s *Scenario) SendsRowsOnce(i int) bool {
 	p := &s.Produce[i]
-	rows := max(p.Value.rows(), len(p.Key.Pool))
+	rows := p.Value.rows()
 	if p.Key.Value != nil {
 		rows = max(rows, p.Key.Value.rows())
 	}
@@ -182,15 +181,8 @@ func (p *Produce) OrdersRows() bool {
 		return false
 	}
 	key := p.Key.Value
-	if p.Key.Kind == "field" {
-		key = &p.Value
-		name, _, _ := strings.Cut(p.Key.Path, ".")
-		if i := slices.IndexFunc(key.Fields, func(f Field) bool { return f.Name == name }); i >= 0 {
-			key = &key.Fields[i].Value
-		}
-	}
 	if key == nil {
-		return p.Key.Kind == "file"
+		return false
 	}
 	return key.hasRows() || !key.Contains(append(ValueKinds(Random), ValueSeq, ValueSampled)...)
 }

@@ -307,16 +307,16 @@ type Sizes struct {
 	Max     int       `json:"max,omitempty"`     // larger draws are clamped
 }
 
-// Key says how record keys are chosen.
+// Key says how record keys are chosen. The plans in stored results may also have the kinds "file" and "field", which
+// can be reported and merged, but not run.
 type Key struct {
-	Kind  string   `json:"kind"` // "none", "sequential", "round_robin", "uniform", "zipf", "hot", "file", "field", "generated", "captured"
-	N     int      `json:"n,omitempty"`
-	S     float64  `json:"s,omitempty"`     // zipf exponent, > 0
-	Hot   float64  `json:"hot,omitempty"`   // hot: fraction of the keys that is hot, (0, 1)
-	Share float64  `json:"share,omitempty"` // hot: fraction of the records that go to hot keys, (0, 1)
-	Path  string   `json:"path,omitempty"`  // file: source file; field: path within the value, "customer.id"
-	Pool  [][]byte `json:"-"`               // file: the keys, used round-robin
-	Value *Value   `json:"value,omitempty"` // generated: the generator
+	Kind  string  `json:"kind"` // "none", "sequential", "round_robin", "uniform", "zipf", "hot", "generated", "captured"
+	N     int     `json:"n,omitempty"`
+	S     float64 `json:"s,omitempty"`     // zipf exponent, > 0
+	Hot   float64 `json:"hot,omitempty"`   // hot: fraction of the keys that is hot, (0, 1)
+	Share float64 `json:"share,omitempty"` // hot: fraction of the records that go to hot keys, (0, 1)
+	Path  string  `json:"path,omitempty"`  // file: source file; field: path within the value, "customer.id"
+	Value *Value  `json:"value,omitempty"` // generated: the generator
 
 	// Format says how a numbered key is written. It is one of KeyFormats, or empty for the first.
 	Format string `json:"format,omitempty"`

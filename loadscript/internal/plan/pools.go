@@ -28,11 +28,6 @@ func (p *Plan) Pools() []*[][]byte {
 		for _, r := range s.AllReplies() {
 			visitSchema(r.Schema)
 		}
-		for j := range s.Produce {
-			if key := &s.Produce[j].Key; key.Kind == "file" {
-				found = append(found, &key.Pool)
-			}
-		}
 	}
 	return found
 }

@@ -102,16 +102,16 @@ type Locator struct {
 	Name string `json:"name,omitempty"` // the header's name, or the field's path in a JSON value
 }
 
-// locatorPrefixes maps the start of a path to its kind. Those with a colon are older spellings.
-var locatorPrefixes = map[string]string{"header.": "header", "value.": "field", "header:": "header", "field:": "field"}
+// locatorKinds maps the first word of a path to its kind.
+var locatorKinds = map[string]string{"header": "header", "value": "field"}
 
 // ParseLocator parses "key", "header.NAME" or "value.PATH".
 func ParseLocator(s string) (l Locator, ok bool) {
-	end := strings.IndexAny(s, ".:") + 1
-	if end == 0 {
+	part, name, nested := strings.Cut(s, ".")
+	if !nested {
 		return Locator{Kind: s}, s == "key"
 	}
-	l = Locator{Kind: locatorPrefixes[s[:end]], Name: s[end:]}
+	l = Locator{Kind: locatorKinds[part], Name: name}
 	return l, l.Kind != "" && l.Name != ""
 }
 

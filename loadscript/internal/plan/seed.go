@@ -65,7 +65,7 @@ func (s *Scenario) RepeatedIDs(p *Produce) string {
 		return `a replay repeats its capture: replace the IDs, as in fields = {"id": gen.uuid()}`
 	case p.Key.counts() || p.has(func(v *Value) bool { return v.Kind == ValueSeq || (v.Key != nil && v.Key.counts()) }):
 		return "sequences start at the same number: use gen.uuid() for IDs"
-	case p.Key.Kind == "file" || p.has(func(v *Value) bool { return v.Rows() > 0 }):
+	case p.has(func(v *Value) bool { return v.Rows() > 0 }):
 		return "the records come from a file or a pool: use gen.uuid() for IDs, outside any pool"
 	case s.SeedGiven:
 		return "the seed is given: omit it for new IDs"

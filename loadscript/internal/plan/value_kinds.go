@@ -54,7 +54,7 @@ const (
 	Scalar
 	// Fresh generators must run for each record, because a pool of their samples would repeat IDs or times.
 	Fresh
-	// Structured generators can yield JSON objects, from which a key can take a field.
+	// Structured generators can yield JSON objects.
 	Structured
 	// Selective generators leave some of the generators inside them out of a value.
 	Selective

@@ -28,23 +28,23 @@ func TestConditions(t *testing.T) {
 	request := fields{"l": `[null, "OK", 10.50]`, "n": "10.50", "id": "9007199254740992", "zip": "01234", "o": `{"a":1,"b":[2]}`, "empty": ""}
 	reply := fields{"s": "OK", "n": "10.5", "id": "9007199254740993", "zip": "1234", "o": `{"b": [2.0], "a": 1}`, "empty": ""}
 	for expr, want := range map[string]bool{
-		`field:s == "OK"`: true, `field:s=='OK'`: true, `field:s != 'OK'`: false, `field:s == 'ok'`: false,
-		`field:s in ["A", "OK"]`: true, `field:s in ['A', 'OK']`: true, `field:s in ["A"]`: false,
-		`field:s matches '^\w+$'`: true, `field:s matches '^K'`: false, `field:s > 1`: false,
-		`field:n == 1.05e1`: true, `field:n == "10.50"`: false, `field:n >= 10.5`: true, `field:n > 10.5`: false, `field:n < 9`: false,
-		`field:n == request.field:n`: true, `field:id == request.field:id`: false, `field:id > request.field:id`: true,
-		`field:zip == request.field:zip`: false, `field:o == request.field:o`: true, `field:empty == request.field:empty`: true,
-		`field:s in request.field:l`: true, `field:n in request.field:l`: true, `field:empty in request.field:l`: false,
-		`field:n in request.field:n`: false, `field:s in request.field:x`: false,
-		`field:empty exists`: true, `field:x exists`: false, `field:x missing`: true, `field:s missing`: false,
-		`field:x != 'ERROR'`: false, `field:x == request.field:x`: false, `field:s != request.field:x`: false,
+		`value.s == "OK"`: true, `value.s=='OK'`: true, `value.s != 'OK'`: false, `value.s == 'ok'`: false,
+		`value.s in ["A", "OK"]`: true, `value.s in ['A', 'OK']`: true, `value.s in ["A"]`: false,
+		`value.s matches '^\w+$'`: true, `value.s matches '^K'`: false, `value.s > 1`: false,
+		`value.n == 1.05e1`: true, `value.n == "10.50"`: false, `value.n >= 10.5`: true, `value.n > 10.5`: false, `value.n < 9`: false,
+		`value.n == request.value.n`: true, `value.id == request.value.id`: false, `value.id > request.value.id`: true,
+		`value.zip == request.value.zip`: false, `value.o == request.value.o`: true, `value.empty == request.value.empty`: true,
+		`value.s in request.value.l`: true, `value.n in request.value.l`: true, `value.empty in request.value.l`: false,
+		`value.n in request.value.n`: false, `value.s in request.value.x`: false,
+		`value.empty exists`: true, `value.x exists`: false, `value.x missing`: true, `value.s missing`: false,
+		`value.x != 'ERROR'`: false, `value.x == request.value.x`: false, `value.s != request.value.x`: false,
 	} {
 		if got, err := violation(expr, request, reply); err != nil || (got == "") != want {
 			t.Errorf("%s: %q, %v; want %t", expr, got, err, want)
 		}
 	}
 	for _, expr := range []string{"", "status == 1", "key = 1", "key", "key == OK", "key < 'a'", "key in 1", "key matches '('",
-		"key exists 1", "key == null", "key == request.id", "key == request.field:a * 2", "key == 'a' or key == 'b'"} {
+		"key exists 1", "key == null", "key == request.id", "key == request.value.a * 2", "key == 'a' or key == 'b'"} {
 		if _, err := plan.ParseCondition(expr); err == nil {
 			t.Errorf("%q is accepted", expr)
 		}
@@ -52,8 +52,8 @@ func TestConditions(t *testing.T) {
 }
 
 func FuzzConditions(f *testing.F) {
-	f.Add("field:a <= request.field:a", "1e999", "\x1b[2J")
-	f.Add(`field:a in [1, "b", {}]`, "", "[1e999999999]")
+	f.Add("value.a <= request.value.a", "1e999", "\x1b[2J")
+	f.Add(`value.a in [1, "b", {}]`, "", "[1e999999999]")
 	f.Fuzz(func(t *testing.T, expr, request, reply string) {
 		if got, _ := violation(expr, fields{"a": request}, fields{"a": reply}); len(got) > len(expr)+10*maxQuoted {
 			t.Errorf("an example of %d bytes", len(got))

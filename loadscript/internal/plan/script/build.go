@@ -1,14 +1,12 @@
 package script
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/plan/script/threshold"
 	"github.com/streambus/streambus/loadscript/internal/plan/script/units"
 	"github.com/streambus/streambus/loadscript/internal/records/gen"
@@ -141,9 +139,6 @@ func buildProduce(c *call) (any, error) {
 		c.noteFileName("value", "for the records of that file, write gen.file(%s)")
 	}
 	c.completeProducer(p)
-	if p.Key.Kind == "field" && c.has("value") {
-		checkKeyInValue(c, p)
-	}
 	if c.has("rate") {
 		setRate(c, p, arg[units.Rate](c, "rate"))
 	}
@@ -158,24 +153,6 @@ func clamped(v plan.Value, limit int) plan.Value {
 		v.Sizes = &bounded
 	}
 	return v
-}
-
-// checkKeyInValue verifies that at least one generated value contains the key field.
-func checkKeyInValue(c *call, p *plan.Produce) {
-	const tries = 100
-	values, err := gen.NewValues(p.Value, 1, 0, 1)
-	if err != nil {
-		return // reported elsewhere
-	}
-	path, value := gen.FieldPath(p.Key.Path), []byte(nil)
-	for range max(tries, longestPool(p.Value)) {
-		value = values.Document(values.Append(nil, gen.SampleTime))
-		if _, ok := gen.Field(value, path); ok {
-			return
-		}
-	}
-	c.reject("key", fmt.Sprintf("no value has the field %q; a sample value is %s", p.Key.Path,
-		diag.Clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 }
 
 // setRate sets a flow's own rate, converting a byte rate to records by the mean value size.

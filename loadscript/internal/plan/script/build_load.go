@@ -131,16 +131,6 @@ func buildSpike(c *call) (any, error) {
 	return stageList(c, stages), nil
 }
 
-func buildSoak(c *call) (any, error) {
-	var stages []stage
-	rate := arg[units.Rate](c, "rate")
-	if up := time.Duration(arg[units.Dur](c, "ramp")); up > 0 {
-		stages = append(stages, stage{kind: "ramp", name: "up", duration: up, rate: rate})
-	}
-	stages = append(stages, stage{kind: "hold", name: "steady", duration: c.positive("duration"), rate: rate})
-	return stageList(c, stages), nil
-}
-
 func buildStress(c *call) (any, error) {
 	stages := stepsOf(c, "step")
 	if len(stages) > 0 {

@@ -186,29 +186,25 @@ func rejectPlaceholder(c *call, param, name string, values []plan.Field) {
 		fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, diag.Clip(name, 40)))
 }
 
-// samplesOf reads the file that path names. It completes how with the arguments that gen.file and keys.file share.
-func samplesOf(c *call, how inputfile.Layout) (plan.Value, error) {
-	name := arg[string](c, "path")
+func buildFile(c *call) (any, error) {
+	how := inputfile.Layout{Records: arg[string](c, "records"), JSON: arg[bool](c, "json"), Types: arg[map[string]string](c, "types")}
+	if c.has("types") && !how.JSON {
+		c.reject("types", "needs json = True", "", `gen.file("lib/orders.csv", json = True, types = {"zip": "string"})`)
+	}
 	if c.has("header") {
 		how.Header = new(arg[bool](c, "header"))
 	}
 	if c.has("skip") {
 		how.Skip = new(arg[int](c, "skip"))
 	}
-	v, notes, err := c.s.fileValue(name, how, c.table.Name == "gen.file")
+
+	name := arg[string](c, "path")
+	v, notes, err := c.s.fileValue(name, how)
 	for _, note := range notes {
 		c.s.note(c.pos, name+": "+note)
 	}
 	c.notePlaceholders(name, v)
 	return v, c.rejectPath(err)
-}
-
-func buildFile(c *call) (any, error) {
-	how := inputfile.Layout{Records: arg[string](c, "records"), JSON: arg[bool](c, "json"), Types: arg[map[string]string](c, "types")}
-	if c.has("types") && !how.JSON {
-		c.reject("types", "needs json = True", "", `gen.file("lib/orders.csv", json = True, types = {"zip": "string"})`)
-	}
-	return samplesOf(c, how)
 }
 
 func buildCustom(c *call) (any, error) {
@@ -402,8 +398,6 @@ func buildSizes(c *call) (any, error) {
 	_, kind, _ := cutMember(c.table.Name)
 	s := plan.Sizes{Kind: kind}
 	switch kind {
-	case "fixed":
-		s.A = float64(arg[units.Size](c, "size"))
 	case "uniform":
 		s.A, s.B = float64(arg[units.Size](c, "smallest")), float64(arg[units.Size](c, "largest"))
 		if s.B <= s.A {
@@ -438,23 +432,10 @@ func buildSizes(c *call) (any, error) {
 func buildKeys(c *call) (any, error) {
 	_, kind, _ := cutMember(c.table.Name)
 	k := plan.Key{Kind: kind}
-	if c.table.index("format") >= 0 && c.has("format") {
+	if c.has("format") {
 		k.Format = arg[string](c, "format")
 	}
 	switch kind {
-	case "none":
-		return k, nil
-	case "field":
-		k.Path = arg[string](c, "path")
-		return k, nil
-	case "file":
-		k.Path = arg[string](c, "path")
-		v, err := samplesOf(c, inputfile.Layout{Records: "lines", Column: arg[string](c, "column")})
-		if err != nil || v.File != nil {
-			return plan.Key{Kind: "generated", Value: &v}, err
-		}
-		k.Pool, k.N = v.Pool, len(v.Pool)
-		return k, nil
 	case "zipf":
 		k.N, k.S = arg[int](c, "n"), arg[float64](c, "s")
 	case "hot":

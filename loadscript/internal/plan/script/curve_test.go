@@ -110,11 +110,11 @@ func FuzzCurve(f *testing.F) {
 	})
 }
 
-func TestSamplesAndTheirKeys(t *testing.T) {
+func TestSamples(t *testing.T) {
 	files := map[string]string{
 		"x.star": `
 scenario("a", produce("a", value = gen.file("framed.bin", records = "length")), produce("b", value = gen.file("folder")), produce("c", value = gen.file("one.json", records = "whole")),
-    produce("d", value = gen.file("orders.ndjson"), key = keys.field("customer.id")), rate = 5, duration = "5s")
+    rate = 5, duration = "5s")
 `,
 		"framed.bin": "\x00\x00\x00\x02\n\x00\x00\x00\x00\x01x", "folder/2.avro": "two\n", "folder/1.avro": "\x00one",
 		"folder/.hidden": "no", "folder/sub/3": "no",
@@ -130,16 +130,10 @@ scenario("a", produce("a", value = gen.file("framed.bin", records = "length")), 
 		}
 	}
 	files["x.star"] = `
-scenario("a", produce("a", value = gen.file("framed.bin", records = "length"), key = keys.field("id")), rate = 5, duration = "5s")
-scenario("b", produce("a", value = gen.json({"id": 1}), key = keys.field("ID")), rate = 5, duration = "5s")
-scenario("c", produce("a", key = keys.field("id")), rate = 5, duration = "5s")
 scenario("d", produce("a", value = gen.file("orders.ndjson", records = "length")), rate = 5, duration = "5s")
 `
 	_, diags = loadFrom(t, files)
-	for _, want := range []string{`no value has the field "id"`, `no value has the field "ID"`,
-		`keys.field("id") needs JSON values`, "record 1, at byte 0"} {
-		if !strings.Contains(diags, want) {
-			t.Errorf("no %q in\n%s", want, diags)
-		}
+	if !strings.Contains(diags, "record 1, at byte 0") {
+		t.Errorf("text read as framed records: %s", diags)
 	}
 }

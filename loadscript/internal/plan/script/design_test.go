@@ -197,7 +197,7 @@ func TestDesignEverything(t *testing.T) {
 		`[{"key":"source","value":{"compressible":0,"kind":"const","size":0,"text":"\"load\""}},{"key":"trace","value":{"compressible":0,"kind":"uuid","size":0}},{"key":"n","value":{"compressible":0,"kind":"const","size":0,"text":"5"}}]`)
 	pools := [][]string{{"ann", "bob"}, {`{"a":1}`, `{"a":22}`},
 		{`{"even":true,"id":0}`, `{"even":false,"id":1}`, `{"even":true,"id":2}`, `{"even":false,"id":3}`}}
-	for i, pool := range [][][]byte{row.Key.Pool, s.Produce[1].Value.Pool, s.Produce[2].Value.Pool} {
+	for i, pool := range [][][]byte{row.Key.Value.Pool, s.Produce[1].Value.Pool, s.Produce[2].Value.Pool} {
 		var got []string
 		for _, b := range pool {
 			got = append(got, string(b))

@@ -87,17 +87,15 @@ func TestPaddingCompressesLikeText(t *testing.T) {
 func TestWhichFlowsOrderTheirRows(t *testing.T) {
 	for args, want := range map[string]bool{
 		`value = row, key = row["name"]`:                                true,
-		`value = row, key = keys.field("name")`:                         true,
 		`value = row, key = "all"`:                                      true,
-		`value = row, key = keys.file("words.txt")`:                     true,
+		`value = row, key = gen.file("words.txt")`:                      true,
 		`value = gen.avro("text.avsc", row["city"]), key = row["name"]`: true,
-		`value = row`:                   false,
-		`value = row, key = gen.uuid()`: false,
-		`key = row["name"]`:             false,
-		`value = dict(row, id = gen.uuid()), key = keys.field("id")`:      false,
-		`value = gen.schema("id.avsc", pool = 9), key = keys.field("id")`: false,
+		`value = row`:                          false,
+		`value = row, key = gen.uuid()`:        false,
+		`key = row["name"]`:                    false,
+		`value = dict(row, id = id), key = id`: false,
 	} {
-		s, err := evaluate(t, recordFiles, `row = gen.file("people.csv", json = True)`, args)
+		s, err := evaluate(t, recordFiles, `row, id = gen.file("people.csv", json = True), gen.uuid()`, args)
 		if err != nil || s.Plan.Scenarios[0].Produce[0].OrdersRows() != want {
 			t.Errorf("%s: want %t; error %v", args, want, err)
 		}

@@ -45,7 +45,7 @@ func TestRepliesMatchByACapturedHeader(t *testing.T) {
 	if err := os.WriteFile(path, []byte(`{"topic":"a","partition":0,"ts":1,"headers":["id","7"],"payload":"x"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	source := `scenario("s", replay("c"), replies("b", match = "header:id"))`
+	source := `scenario("s", replay("c"), replies("b", match = "header.id"))`
 	if _, err := Load(t.Context(), Options{Path: path + ".star", Source: []byte(source)}); err != nil {
 		t.Error(err)
 	}

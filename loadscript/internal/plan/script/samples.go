@@ -27,20 +27,20 @@ var recordChoices = []string{"lines", "length", "whole"}
 var errLargeFile = fmt.Errorf("%w 64MiB", inputfile.ErrTooLarge)
 
 // errNotTable rejects arguments that would have no effect.
-var errNotTable = errors.New("json, column and skip apply only to the rows of a table, such as a .csv or .tsv file")
+var errNotTable = errors.New("json and skip apply only to the rows of a table, such as a .csv or .tsv file")
 
 // samples reads records from a file or directory. notes are its guesses about a table.
-func (h scriptDir) samples(how inputfile.Layout, allowDir bool) (pool [][]byte, notes []string, err error) {
+func (h scriptDir) samples(how inputfile.Layout) (pool [][]byte, notes []string, err error) {
 	f, err := h.openData(how.Name)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
 	st, err := f.Stat()
-	isDir := err == nil && st.IsDir() && allowDir
+	isDir := err == nil && st.IsDir()
 	isTable := !isDir && how.IsTable()
 	switch {
-	case !isTable && (how.UsesCells() || how.Skip != nil):
+	case !isTable && (how.JSON || how.Skip != nil):
 		return nil, nil, errNotTable
 	case isDir:
 		pool, err = h.readDir(how.Name)

@@ -11,9 +11,10 @@ const titledTable = "\ufeffOrders of March;;\r\n\r\nid;customer;zip\r\n1;c-17;10
 
 func TestColumnsBecomeKeysAndFields(t *testing.T) {
 	dir := writeFiles(t, map[string]string{"orders.csv": titledTable, "x.star": `
+order = gen.file("orders.csv", json = True, types = {"zip": "string"})
 scenario("a",
-    produce("a", value = gen.file("orders.csv", json = True, types = {"zip": "string"}), key = keys.field("customer")),
-    produce("b", value = gen.file("orders.csv", skip = 2), key = keys.file("orders.csv", column = "customer", skip = 2)),
+    produce("a", value = order, key = order["customer"]),
+    produce("b", value = gen.file("orders.csv", skip = 2)),
     rate = 5, duration = "5s")
 `})
 	s, err := Load(t.Context(), Options{Path: filepath.Join(dir, "x.star")})
@@ -21,11 +22,12 @@ scenario("a",
 		t.Fatal(err)
 	}
 	flows := s.Plan.Scenarios[0].Produce
-	got := fmt.Sprintf("%s %s %s", flows[0].Value.Pool, flows[1].Value.Pool, flows[1].Key.Pool)
+	keys, _ := records(t, &flows[0], 2)
+	got := fmt.Sprintf("%s %s %s", flows[0].Value.Pool, flows[1].Value.Pool, keys)
 	if want := `[{"id":1,"customer":"c-17","zip":"10115"} {"id":2,"customer":"c-4","zip":"80331"}] [1;c-17;10115 2;c-4;80331] [c-17 c-4]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if len(s.Notes) != 1 || s.Notes[0].Pos.Line != 3 || !strings.Contains(s.Notes[0].Message, "orders.csv: the header is taken to be line 3") {
+	if len(s.Notes) != 1 || s.Notes[0].Pos.Line != 2 || !strings.Contains(s.Notes[0].Message, "orders.csv: the header is taken to be line 3") {
 		t.Errorf("the notes are %+v", s.Notes)
 	}
 }
@@ -39,7 +41,6 @@ func TestTableArgumentsThatCannotApply(t *testing.T) {
 		`gen.file("dir", json = True)`:                               "apply only to the rows of a table",
 		`gen.file("dir/a.txt", skip = 1)`:                            "apply only to the rows of a table",
 		`gen.file("latin1.csv", json = True)`:                        "is not UTF-8 in line 2",
-		`keys.file("orders.csv", column = "custmer")`:                `has no column "custmer"`,
 	} {
 		_, diags := loadFrom(t, map[string]string{"orders.csv": titledTable, "latin1.csv": "name\nM\xfcller\n", "dir/a.txt": "a\nb", "x.star": call})
 		if !strings.Contains(diags, want) {

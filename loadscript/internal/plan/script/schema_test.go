@@ -39,6 +39,11 @@ func loadProduce(t *testing.T, args string, more map[string]string) (*plan.Produ
 	return &p.Scenarios[0].Produce[0], ""
 }
 
+// keyedByID returns the arguments of a flow whose key is the field id of its value.
+func keyedByID(value string) string {
+	return `**(lambda v: dict(value = v, key = v["id"]))(` + value + `)`
+}
+
 // records returns the keys and values that a producer sends at the Unix times 0 ms, 1 ms, and so on. Null is "null".
 func records(t *testing.T, f *plan.Produce, n int) (keys, values []string) {
 	t.Helper()
@@ -51,9 +56,6 @@ func records(t *testing.T, f *plan.Produce, n int) (keys, values []string) {
 		r.Begin(0)
 		key, keyed := k.Append(nil, i*1e6)
 		value := v.Append(nil, i*1e6)
-		if k.OfValue() {
-			key, keyed = k.Member(nil, v.Document(value))
-		}
 		if !keyed {
 			key = []byte("null")
 		}
@@ -91,9 +93,7 @@ func TestEncodedValuesAreDistinct(t *testing.T) {
 		{`gen.protobuf("shop.desc", gen.json({"id": gen.seq(), "item": gen.text(sizes.lognormal(p50 = "9B", p99 = "30B"))}), message = "shop.Order")`,
 			"encoded", 3000},
 		{`gen.avro("id.avsc", gen.json({"id": gen.seq()}), pool = 10)`, "pool", 10},
-		{`gen.avro("id.avsc", gen.json({"id": gen.seq()}), pool = 10), key = keys.field("id")`, "encoded", 10},
 		{`gen.avro("id.avsc", gen.json({"id": gen.int(1, 1 << 60)}))`, "pool", 1000},
-		{`gen.avro("id.avsc", gen.json({"id": gen.int(1, 1 << 60)})), key = keys.field("id")`, "encoded", 3000},
 		{`gen.avro("id.avsc", gen.file("ids.ndjson"))`, "pool", 2500},
 	} {
 		f, diags := loadProduce(t, "value = "+c.value, map[string]string{"ids.ndjson": lines.String()})
@@ -120,7 +120,7 @@ func TestEncodedRecords(t *testing.T) {
 		// A message with default values only is empty, which is not a tombstone.
 		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: [{"id": 0}, None, {"id": 3}][i], pool = 3), message = "shop.Order")`,
 			`["null" "null" "null"]`, `["" "null" "\b\x03"]`},
-		{`value = gen.protobuf("shop.desc", gen.custom(lambda i: {"id": i + 1}), message = "shop.Order"), key = keys.field("id")`,
+		{keyedByID(`gen.protobuf("shop.desc", gen.custom(lambda i: {"id": i + 1}), message = "shop.Order")`),
 			`["1" "2" "3"]`, `["\b\x01" "\b\x02" "\b\x03"]`},
 	} {
 		f, diags := loadProduce(t, c[0], nil)
@@ -134,7 +134,7 @@ func TestEncodedRecords(t *testing.T) {
 }
 
 func TestKeyFieldMatchesEncodedValue(t *testing.T) {
-	f, diags := loadProduce(t, `value = gen.avro("id.avsc", gen.json({"id": gen.int(1, 1000)})), key = keys.field("id")`, nil)
+	f, diags := loadProduce(t, keyedByID(`gen.avro("id.avsc", gen.json({"id": gen.int(1, 1000)}))`), nil)
 	if diags != "" {
 		t.Fatal(diags)
 	}
@@ -156,7 +156,6 @@ func TestSchemaErrors(t *testing.T) {
 		`value = gen.avro("cart.avsc", gen.json([]), references = {"id.avsc": 1})`:                  "a file name or subject",
 		`value = gen.avro("id.avsc", gen.json({"id": gen.now()}))`:                                  `field "id": want long`,
 		`value = gen.avro("decimal.avsc", gen.pick([1.234]))`:                                       "too many digits after the point",
-		`value = gen.avro("id.avsc", gen.json({"id": 1})), key = keys.field("ID")`:                  `no value has the field "ID"`,
 		`value = gen.avro("string.avsc", gen.pick([gen.uuid(), gen.text("2KiB")])), batch = "2KiB"`: "does not fit into a batch",
 		`value = gen.json_schema("id.json", gen.json({"ID": 1}))`:                                   "missing property",
 		`value = gen.json_schema("ref.json", gen.json({"id": 1}))`:                                  `refers to "missing.json"`,

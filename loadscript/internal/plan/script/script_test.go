@@ -196,7 +196,6 @@ func TestValuesPrintAsCode(t *testing.T) {
 		`ramp("2s", 5)`,
 		`gen.bytes("1KiB", compressible = 0.5)`,
 		`keys.zipf(100, s = 0.5)`,
-		`keys.none()`,
 		`produce(topic("orders"), key = keys.uniform(5))`,
 		`consume("orders", group = "g")`,
 		`threshold("late < 1", during = "peak")`,

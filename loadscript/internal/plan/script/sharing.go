@@ -36,7 +36,7 @@ func (c *call) link(p *plan.Produce) {
 		root.Walk(func(v *plan.Value) {
 			switch {
 			case v.Kind == plan.ValueEncoded:
-				c.chooseEncoding(v, all, v != root || (v == &p.Value && p.Key.Kind == "field"))
+				c.chooseEncoding(v, all, v != root)
 			case v.Shared != 0 && picksEncoded(*v):
 				c.reject("value", "a gen.pick of encoded values cannot be shared: share the fields that they have in common", "",
 					`id = gen.shared(gen.uuid())`)

@@ -57,7 +57,8 @@ scenario("other", produce("orders", key = id), payments, executor = records(9))`
 
 func TestOrderIDsDoNotRepeatBetweenScenarios(t *testing.T) {
 	s := scenariosOf(t, `load("@std/payloads.star", "order_event")
-orders = produce("orders", value = order_event(), key = keys.field("id"))
+order = order_event()
+orders = produce("orders", value = order, key = order["id"])
 scenario("a", orders, executor = records(9))
 scenario("b", orders, executor = records(9))`)
 	a, b := firstKeys(t, &s[0], 0, 1), firstKeys(t, &s[1], 0, 1)

@@ -61,14 +61,14 @@ type loadedFile struct {
 }
 
 // fileValue returns the records of a file as a pool. Calls that read a file in the same way share one copy of them.
-func (s *session) fileValue(name string, how inputfile.Layout, allowDir bool) (plan.Value, []string, error) {
-	key, err := json.Marshal([]any{name, how, allowDir})
+func (s *session) fileValue(name string, how inputfile.Layout) (plan.Value, []string, error) {
+	key, err := json.Marshal([]any{name, how})
 	if err != nil {
 		return plan.Value{}, nil, err
 	}
 	f, loaded := s.files[string(key)]
 	if !loaded {
-		f.value, f.notes, err = s.readFile(name, how, allowDir)
+		f.value, f.notes, err = s.readFile(name, how)
 	}
 	if err == nil {
 		s.files[string(key)] = f
@@ -77,9 +77,9 @@ func (s *session) fileValue(name string, how inputfile.Layout, allowDir bool) (p
 }
 
 // readFile returns the records of a file as a pool, which is streamed if the file is too large for the plan.
-func (s *session) readFile(name string, how inputfile.Layout, allowDir bool) (v plan.Value, notes []string, err error) {
+func (s *session) readFile(name string, how inputfile.Layout) (v plan.Value, notes []string, err error) {
 	v, how.Name = plan.Value{Kind: plan.ValuePool, Path: name}, name
-	v.Pool, notes, err = s.dir.samples(how, allowDir)
+	v.Pool, notes, err = s.dir.samples(how)
 	if !errors.Is(err, inputfile.ErrTooLarge) || how.Records == "whole" {
 		v.Size = meanLength(v.Pool)
 		v.Documents = !slices.ContainsFunc(v.Pool, func(record []byte) bool { return !inputfile.IsDocument(record) })

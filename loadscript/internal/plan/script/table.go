@@ -22,18 +22,9 @@ type Builtin struct {
 	Since   string // loadscript version that added it
 	Effect  bool   // called for its side effect; returns None
 
-	// Instead is the code that the manual shows for the same job. A built-in that has it works, but is not listed.
-	Instead string
-
 	// build constructs the result from the unpacked arguments. It reports argument errors with call.reject; a returned
 	// error stops the script.
 	build func(c *call) (any, error)
-}
-
-// superseded sets t.Instead, and returns t.
-func superseded(instead string, t *Builtin) *Builtin {
-	t.Instead = instead
-	return t
 }
 
 // Param is one parameter of a built-in.

@@ -66,17 +66,6 @@ var stageTables = []*Builtin{
 		},
 	},
 	{
-		Name: "shape.soak", Since: since, Max: 2, Instead: `hold("24h", "5k/s")`,
-		Returns: "a list with a stage named steady, preceded by one named up if ramp is set", build: buildSoak,
-		Doc: "A soak test: constant load for a long time, to find leaks and gradual degradation.", Example: `shape.soak("5k/s", "24h")`,
-		Params: []Param{
-			{Name: "rate", Type: typeRate, Unit: ratesUnit, Doc: "the constant rate", Example: `"5k/s"`},
-			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"24h"`},
-			{Name: "ramp", Type: typeDuration, Default: starlark.String("0s"),
-				Doc: "length of an initial ramp, in addition to duration", Example: `"1m"`},
-		},
-	},
-	{
 		Name: "shape.stress", Since: since, Max: 2, Returns: "a list of hold(…) stages named step-1, step-2, …, after", build: buildStress,
 		Doc:     "A stress test: load rises in steps, then returns to the first step to check recovery.",
 		Example: `shape.stress("10k/s", "100k/s", step = "10k/s", each = "30s")`,

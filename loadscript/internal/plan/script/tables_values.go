@@ -60,11 +60,14 @@ var valueTables = []*Builtin{
 			"or the rows of a .csv or .tsv file. UTF-16 with a byte-order mark and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read. Above 64MiB (32MiB with json = True) or a million records, it is streamed.",
 		Example: `gen.file("lib/orders.ndjson")`,
 		Params: []Param{{Name: "path", Type: typeString, Doc: "relative to the script's directory",
-			Example: `"lib/orders.ndjson"`}, fileHeader,
+			Example: `"lib/orders.ndjson"`},
+			{Name: "header", Type: optional(typeBool), Default: starlark.None,
+				Doc: "skip the first line; None: only for .csv and .tsv files", Example: "False"},
 			{Name: "records", Type: choice("records", recordChoices), Default: starlark.String("lines"),
 				Doc:     "record format: one per line, prefixed by a 4-byte big-endian length, or the whole file; in a directory, each file is one record",
 				Example: `"length"`},
-			fileSkip,
+			{Name: "skip", Type: optional(intRange(0, maxPool)), Default: starlark.None,
+				Doc: "lines above a table; None: the title rows above its header, which are narrower than the table", Example: "2"},
 			{Name: "json", Type: typeBool, Default: starlark.False,
 				Doc: "convert each row of a table to a JSON object, with a field for each column of the header", Example: "False"},
 			{Name: "types", Type: optional(typeColumnTypes), Default: starlark.None,
@@ -229,8 +232,6 @@ var valueTables = []*Builtin{
 	binaryTable(32, "IntegerSerializer"),
 	binaryTable(64, "LongSerializer"),
 
-	superseded(`gen.bytes("1KiB")`,
-		sizesTable("sizes.fixed", "A fixed size.", `sizes.fixed("1KiB")`, 1, Param{Name: "size", Type: typeSize, Doc: "the size"})),
 	sizesTable("sizes.uniform", "Uniformly distributed sizes.", `sizes.uniform("100B", "2KiB")`, 2,
 		Param{Name: "smallest", Type: typeSize, Doc: "minimum, inclusive", Example: `"100B"`},
 		Param{Name: "largest", Type: typeSize, Doc: "maximum, inclusive", Example: `"2KiB"`}),
@@ -244,14 +245,10 @@ var valueTables = []*Builtin{
 	sizesTable("sizes.mix", "A weighted mix of sizes.", `sizes.mix({"1KiB": 0.9, "64KiB": 0.1})`, 1,
 		Param{Name: "weights", Type: typeMix, Doc: "sizes and their relative weights", Example: `{"1KiB": 0.9, "64KiB": 0.1}`}),
 
-	superseded(`produce("orders")`, keysTable("keys.none", "No keys: the flow's partitioner spreads the records over the partitions.",
-		`produce("orders", key = keys.none())`, 0)),
 	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.",
 		"keys.sequential()", 1,
 		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None,
 			Doc: "wrap around after this many keys; None: never", Example: "1000000"}, keyFormat),
-	superseded("keys.sequential(100000)", keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.",
-		"keys.round_robin(100000)", 1, keyCount, keyFormat)),
 	keysTable("keys.uniform", "Uniformly distributed keys.", "keys.uniform(100000)", 1, keyCount, keyFormat),
 	keysTable("keys.zipf", "Zipf-distributed keys: the k-th most popular of n keys has weight 1/k^s.",
 		"keys.zipf(100000, s = 0.99)", 1, keyCount,
@@ -263,15 +260,6 @@ var valueTables = []*Builtin{
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
 			Doc: "fraction of the records that use hot keys", Example: "0.8"}, keyFormat),
-	superseded(`gen.file("lib/customers.txt")`, keysTable("keys.file", "Cycles through the lines of a file, or a column of a table, as keys. The file must be under the script's directory or a path of --allow-read. Above 64MiB or a million records, it is streamed.",
-		`keys.file("lib/customers.txt")`, 1,
-		Param{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/customers.txt"`}, fileHeader, fileSkip,
-		Param{Name: "column", Type: optional(typeString), Default: starlark.None,
-			Doc: "the key column's header, or its number from 1; None: the whole line", Example: `"customer"`})),
-	superseded(`produce("orders", value = order, key = order["customer"]["id"])`, keysTable("keys.field", "Uses a field of the JSON value as the key. Values may be generated or read from a file; a value without the field has no key. "+
-		"With gen.avro and gen.protobuf, the field comes from the JSON before it is encoded, and the key is plain text.",
-		`produce("orders", value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer"))`, 1,
-		Param{Name: "path", Type: typeName, Doc: "field name, with dots for nested fields", Example: `"customer.id"`})),
 
 	timestampsTable("timestamps.uniform", "Event times that are out of order within a bound.", `timestamps.uniform("-30s", "0s")`, 2,
 		Param{Name: "earliest", Type: typeSigned, Doc: "relative to the send time; the past is negative"},
@@ -292,13 +280,6 @@ var encodedParams = []Param{
 	{Name: "subject", Type: optional(typeName), Default: starlark.None,
 		Doc: "subject in the schema registry; None: the topic name followed by -value or -key", Example: `"orders-value"`},
 }
-
-// fileHeader is shared by the built-ins that read sample files.
-var fileHeader = Param{Name: "header", Type: optional(typeBool), Default: starlark.None,
-	Doc: "skip the first line; None: only for .csv and .tsv files", Example: "False"}
-
-var fileSkip = Param{Name: "skip", Type: optional(intRange(0, maxPool)), Default: starlark.None,
-	Doc: "lines above a table; None: the title rows above its header, which are narrower than the table", Example: "2"}
 
 var (
 	typeKeyCount = intRange(1, math.MaxInt32)
@@ -330,10 +311,6 @@ func sizesTable(name, doc, example string, positional int, params ...Param) *Bui
 }
 
 func keysTable(name, doc, example string, positional int, params ...Param) *Builtin {
-	t := &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
-		Returns: "a key, for produce(key = …)", build: buildKeys}
-	if t.index("format") >= 0 {
-		t.Returns = forValue
-	}
-	return t
+	return &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
+		Returns: forValue, build: buildKeys}
 }

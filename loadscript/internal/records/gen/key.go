@@ -19,9 +19,7 @@ type Keys struct {
 	step    uint64
 	hot     uint64 // number of hot keys
 	share   float64
-	pool    [][]byte
-	path    []string // path of the key field in the value; nil if keys are independent of values
-	values  *Values  // nil unless keys come from a generator
+	values  *Values // nil unless keys come from a generator
 	zipf    *zipf
 	mix     scramble
 	rng     *rand.Rand
@@ -51,8 +49,6 @@ func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys
 	}
 	switch k.Kind {
 	case "", "none", "sequential", "round_robin", "uniform":
-	case "field":
-		g.path = FieldPath(k.Path)
 	case "generated":
 		var err error // the seed is salted, so that random keys are independent of the values
 		if g.values, err = newValues(*k.Value, newCompiler(seed^0x8ebc6af09c88c6e3, worker, workers, record)); err != nil {
@@ -66,11 +62,6 @@ func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys
 	case "hot":
 		g.hot = min(max(uint64(float64(g.n)*k.Hot+0.5), 1), g.n)
 		g.share, g.mix = k.Share, newScramble(g.n)
-	case "file":
-		if len(k.Pool) == 0 {
-			return nil, fmt.Errorf("gen: %q contains no keys", k.Path)
-		}
-		g.pool, g.n = k.Pool, uint64(len(k.Pool))
 	default:
 		return nil, fmt.Errorf("gen: unknown kind of key %q", k.Kind)
 	}
@@ -80,18 +71,15 @@ func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys
 // MaxKeySize is the length in bytes of the longest numbered key. Other keys can be longer.
 const MaxKeySize = 24
 
-// Append appends the next key to dst (a number in the plan's format, a line of the file, or a generated value) and returns
+// Append appends the next key to dst (a number in the plan's format or a generated value) and returns
 // it; ok is false for records without key. nowNs is the Unix time for gen.now().
 func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
-	if g.kind == "" || g.kind == "none" || g.path != nil {
+	if g.kind == "" || g.kind == "none" {
 		return dst, false
 	}
 	if g.values != nil {
 		dst = g.values.Append(dst, nowNs)
 		return dst, !g.values.Null()
-	}
-	if g.pool != nil {
-		return append(dst, g.pool[g.next(g.rng)]...), true
 	}
 	switch g.format {
 	case "decimal":
@@ -107,19 +95,10 @@ func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
 // Generator returns the generator of the keys, or nil if they come from a key distribution.
 func (g *Keys) Generator() *Values { return g.values }
 
-// OfValue reports whether keys are fields of the values. If so, use Member instead of Append.
-func (g *Keys) OfValue() bool { return g.path != nil }
-
-// Member appends the value's key field to dst; ok is false if the field is missing.
-func (g *Keys) Member(dst, value []byte) (key []byte, ok bool) {
-	member, ok := Field(value, g.path)
-	return append(dst, member...), ok
-}
-
 // next returns the next key number in [0, n). Sequential keys are unbounded if n is 0.
 func (g *Keys) next(rng *rand.Rand) uint64 {
 	switch g.kind {
-	case "sequential", "round_robin", "file":
+	case "sequential", "round_robin":
 		i := g.counter
 		g.counter += g.step
 		if g.n > 0 {

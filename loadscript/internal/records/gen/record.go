@@ -114,9 +114,7 @@ func (r *Records) sample(nowNs int64) Sample {
 	}
 	key, keyed := r.Keys.Append([]byte{}, nowNs)
 	s := Sample{Value: shown(r.Values, r.Values.Append(nil, nowNs))}
-	if r.Keys.OfValue() {
-		key, keyed = r.Keys.Member([]byte{}, s.Value)
-	} else if g := r.Keys.Generator(); g != nil {
+	if g := r.Keys.Generator(); g != nil {
 		key = shown(g, key)
 	}
 	if keyed {

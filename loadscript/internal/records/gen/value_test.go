@@ -267,31 +267,6 @@ func TestBadValues(t *testing.T) {
 	}
 }
 
-func TestKeysOfAFile(t *testing.T) {
-	k := plan.Key{Kind: "file", Path: "keys.txt", Pool: [][]byte{[]byte("ada"), []byte("bob"), []byte("cy")}}
-	seen := map[string]int{}
-	for worker := range 2 {
-		g, err := NewKeys(k, 1, worker, 2)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for range 6 {
-			key, ok := g.Append(nil, 0)
-			if !ok {
-				t.Fatal("no key")
-			}
-			seen[string(key)]++
-		}
-	}
-	if len(seen) != 3 || seen["ada"] != 4 || seen["bob"] != 4 || seen["cy"] != 4 {
-		t.Errorf("%v, want each key four times", seen)
-	}
-	k.Pool = nil
-	if _, err := NewKeys(k, 1, 0, 1); err == nil {
-		t.Error("a file without keys was accepted")
-	}
-}
-
 // None as a record's value is a tombstone, and not an empty value; in a text it is nothing, in JSON null.
 func TestNoneIsATombstone(t *testing.T) {
 	none, text := plan.Value{Kind: "const", Text: "null"}, plan.Value{Kind: "const", Text: `"x"`}

@@ -14,15 +14,10 @@ type Layout struct {
 	// JSON converts each row of a table to an object, with the Types of the columns that are named there.
 	JSON  bool
 	Types map[string]string
-	// Column takes only that column of a table.
-	Column string
 }
 
-// UsesCells reports whether rows are split into cells.
-func (l *Layout) UsesCells() bool { return l.JSON || l.Column != "" }
-
-// IsTable reports whether the file is a .csv or .tsv file, or another whose cells are used.
-func (l *Layout) IsTable() bool { return l.Records == "lines" && (IsTable(l.Name) || l.UsesCells()) }
+// IsTable reports whether the file is a .csv or .tsv file, or another that is converted to JSON.
+func (l *Layout) IsTable() bool { return l.Records == "lines" && (IsTable(l.Name) || l.JSON) }
 
 func (l *Layout) hasHeader() bool { return l.Header == nil || *l.Header }
 
@@ -71,14 +66,11 @@ func (l *Layout) splitTable(raw []byte, limit int) (pool [][]byte, notes []strin
 	if header {
 		table.DropTotal()
 	}
-	switch {
-	case l.JSON:
+	if l.JSON {
 		if err = CheckUTF8(text); err == nil {
 			pool, err = table.Objects(l.Types, limit)
 		}
-	case l.Column != "":
-		pool, err = table.Column(l.Column, header)
-	default:
+	} else {
 		pool, err = table.Rows()
 		if header && len(pool) > 0 && (len(pool) > 1 || l.Header != nil) { // by default, an only row is data
 			pool = pool[1:]

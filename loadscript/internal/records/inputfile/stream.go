@@ -61,7 +61,7 @@ func NewStream(file io.Reader, l Layout) (*Stream, error) {
 		head, _ = in.Peek(in.Size())
 	}
 	s := &Stream{in: in, layout: l, size: chunkBytes, isTable: l.IsTable()}
-	s.skipFirst = !l.UsesCells() && ((l.Header == nil && s.isTable) || (l.Header != nil && *l.Header))
+	s.skipFirst = !l.JSON && ((l.Header == nil && s.isTable) || (l.Header != nil && *l.Header))
 	if l.Records == "length" {
 		return s, nil
 	}
@@ -126,8 +126,6 @@ func (s *Stream) split(c *Chunk) (err error) {
 		if err = checkUTF8(s.table.text, s.table.above+1); err == nil {
 			c.Records, err = s.table.objects(l.Types, math.MaxInt)
 		}
-	case l.Column != "":
-		c.Records, err = s.table.Column(l.Column, l.hasHeader())
 	default:
 		c.Records, err = s.table.Rows()
 	}

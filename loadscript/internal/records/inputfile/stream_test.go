@@ -37,7 +37,7 @@ func streamAll(file string, l Layout, size int) (records [][]byte, err error) {
 
 var streamLayouts = []Layout{
 	{Name: "a.txt", Records: "lines"}, {Name: "a.bin", Records: "length"}, {Name: "a.csv", Records: "lines"},
-	{Name: "a.csv", Records: "lines", JSON: true}, {Name: "a.csv", Records: "lines", Column: "note"},
+	{Name: "a.csv", Records: "lines", JSON: true},
 	{Name: "a.json", Records: "lines", Header: new(true)},
 }
 
@@ -58,11 +58,11 @@ func streamCases() []streamCase {
 	return []streamCase{
 		{0, many("[info] a\r\n\n \nb\n") + many("a long line"), ""}, {0, many("{\"a\": 1}\n"), ""}, {0, many("{\n\"a\": 1\n}\n"), ""},
 		{0, "\xff\xfe" + many("a\x00\xe9\x00\n\x00"), ""}, {0, "\xfe\xff" + many("\x00a\x00\n"), ""},
-		{1, many("\x00\x00\x00\x03a\nb\x00\x00\x00\x00"), ""}, {2, table, ""}, {3, table, ""}, {4, table, ""}, {3, packed.String(), ""},
-		{5, "[\n" + many("{\"a\": [1]},\n") + "2]\n[3]", ""},
-		{5, "[\n" + many("1,\n"), "at byte"}, {0, packed.String()[:packed.Len()-4], "at byte"},
+		{1, many("\x00\x00\x00\x03a\nb\x00\x00\x00\x00"), ""}, {2, table, ""}, {3, table, ""}, {3, packed.String(), ""},
+		{4, "[\n" + many("{\"a\": [1]},\n") + "2]\n[3]", ""},
+		{4, "[\n" + many("1,\n"), "at byte"}, {0, packed.String()[:packed.Len()-4], "at byte"},
 		{1, many("\x00\x00\x00\x01a") + "\x00\x00\x00\x09a", "at byte 200"},
-		{3, table + ";x", "line 124"}, {3, table + "\xff", "line 124"}, {4, table + "\n1;\"a", "line 125"},
+		{3, table + ";x", "line 124"}, {3, table + "\xff", "line 124"}, {3, table + "\n1;\"a", "line 125"},
 	}
 }
 

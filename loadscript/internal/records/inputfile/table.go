@@ -253,32 +253,3 @@ func cell(cells []string, i int) string {
 func errNoColumn(name string, header []string) error {
 	return fmt.Errorf("has no column %.60q: its header is %.200q", name, header)
 }
-
-// Column returns the cells of a column, given by its name or by its number from 1. hasHeader says that the first row is
-// not data. An empty cell is an error.
-func (t *Table) Column(name string, hasHeader bool) (list [][]byte, err error) {
-	header, err := t.header()
-	if err != nil {
-		return nil, err
-	}
-	i := slices.Index(header, name)
-	if i < 0 || !hasHeader {
-		n, err := strconv.Atoi(name)
-		if i = n - 1; err != nil || i < 0 || i >= len(header) {
-			return nil, errNoColumn(name, header)
-		}
-	}
-	add := func(line int, cells []string) error {
-		if cell(cells, i) == "" {
-			return fmt.Errorf("line %d has nothing in column %.60q", line, name)
-		}
-		list = append(list, []byte(cells[i]))
-		return nil
-	}
-	if hasHeader {
-		err = t.eachBelow(header, add)
-	} else {
-		err = t.each(add)
-	}
-	return list, err
-}

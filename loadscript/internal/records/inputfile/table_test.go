@@ -33,9 +33,6 @@ func TestTableIsFoundHoweverItWasSaved(t *testing.T) {
 		if got := joined(table.Objects(nil, 1<<20)); got != want {
 			t.Errorf("%s: %s", what, got)
 		}
-		if got := joined(table.Column("name", true)); got != "Doe, J a|b" {
-			t.Errorf("%s: the column is %s", what, got)
-		}
 		if rows, err := table.Rows(); err != nil || len(rows) != 3 || !bytes.HasPrefix(rows[0], []byte("id")) {
 			t.Errorf("%s: the rows are %q, %v", what, rows, err)
 		}
@@ -95,31 +92,11 @@ func TestNumbersSentAsStringsAreNoted(t *testing.T) {
 	}
 }
 
-func TestColumn(t *testing.T) {
-	for _, c := range []struct {
-		text, column string
-		skip         int
-		header       bool
-		want         string
-	}{
-		{"a,b\nc,d\n", "2", 0, false, "b d"},
-		{"a,b\nc,d\n", "2", 0, true, "d"},
-		{"Title\nid\n7\n", "id", 1, true, "7"},
-		{"a,b\nc,d\n", "3", 0, true, `error: has no column "3": its header is ["a" "b"]`},
-		{"a,b\nc,\n", "b", 0, true, `error: line 2 has nothing in column "b"`},
-	} {
-		if got := joined(NewTable([]byte(c.text), c.skip).Column(c.column, c.header)); got != c.want {
-			t.Errorf("column %s of %q: %s, want %s", c.column, c.text, got, c.want)
-		}
-	}
-}
-
 func FuzzTable(f *testing.F) {
 	f.Add([]byte("Title,,\nid,name,ok\n1,\"a\n\"\"b\",true\n"))
 	f.Add([]byte("sep=;\na;b\n1e5;-0\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		table := NewTable(text, FindHeader)
-		_, _ = table.Column("1", false)
 		objects, _ := table.Objects(nil, 1<<20)
 		for _, o := range objects {
 			if !json.Valid(o) {

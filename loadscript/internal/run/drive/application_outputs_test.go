@@ -83,9 +83,9 @@ func (s outputTest) test(t *testing.T, runs int) (res *report.Results) {
 	t.Helper()
 	loaded, err := script.Load(t.Context(), script.Options{Path: "shop.star", Source: fmt.Appendf(nil, `
 def out(topic = "out", **more):
-    return replies(topic, match = "field:id", timeout = "2s", **more)
+    return replies(topic, match = "value.id", timeout = "2s", **more)
 def bills(topic = "out", **more):
-    return out(topic, reply_match = {"out": "field:order"}, expect = {"out": ["field:total == request.field:amount"]}, **more)
+    return out(topic, reply_match = {"out": "value.order"}, expect = {"out": ["value.total == request.value.amount"]}, **more)
 order = {"id": gen.uuid(), "amount": gen.int(1, 9), "items": gen.list({"sku": gen.uuid()}, min = 0, max = 3)}
 scenario("shop", produce("orders", value = order, %s), %s, %s)`, s.produce, s.checks, cmp.Or(s.load, `rate = "20/s", duration = "2s"`))})
 	if err != nil {
@@ -154,8 +154,8 @@ func TestOutputsAreJudged(t *testing.T) {
 		pass, fail = plan.ExitPass, plan.ExitThreshold
 		aborts     = `transaction = txn(records = 4, abort = "40%")`
 		lenient    = `, thresholds = ["reply.repeated <= 1k", "reply.missing <= 1k"]`
-		items      = `out(count = "field:items", distinct = "field:sku", expect = "field:sku in request.field:items[].sku")`
-		routes     = `bills(when = "field:amount >= 4"), out("dead", when = "field:amount < 4")`
+		items      = `out(count = "value.items", distinct = "value.sku", expect = "value.sku in request.value.items[].sku")`
+		routes     = `bills(when = "value.amount >= 4"), out("dead", when = "value.amount < 4")`
 		either     = `bills(["out", "dead"])`
 		search     = `executor = find_max_rate("reply.latency.p50 < 200ms", start = "5/s", hold = "2s", tolerance = "50%")`
 	)
@@ -182,14 +182,14 @@ func TestOutputsAreJudged(t *testing.T) {
 		says string
 	}{
 		"skips aborted inputs": {outputTest{handle: purchase.bill, produce: aborts, checks: "bills()"}, pass, ""},
-		"bills aborted inputs": {outputTest{handle: purchase.bill, uncommitted: true, produce: aborts, checks: `out(reply_match = "field:order")`},
+		"bills aborted inputs": {outputTest{handle: purchase.bill, uncommitted: true, produce: aborts, checks: `out(reply_match = "value.order")`},
 			fail, "transaction was aborted"},
 		"a correct retry": {outputTest{handle: billExcept(9, purchase.bill, purchase.bill), checks: "bills()" + lenient}, pass, ""},
 		"a wrong retry":   {outputTest{handle: billExcept(9, purchase.bill, purchase.double), checks: "bills()" + lenient}, fail, "reply.wrong"},
 		"wrong and late":  {outputTest{handle: slowly(billExcept(41, purchase.double)), checks: "bills()" + lenient}, fail, "reply.wrong"},
 		"wrong at the last commit": {outputTest{handle: billExcept(41, purchase.bill, stall, purchase.double), checks: `watch("shop"), bills()` + lenient},
 			fail, "reply.wrong"},
-		"wrong for the probe":     {outputTest{handle: billExcept(1, purchase.double), checks: `bills(), thresholds = ["reply.wrong <= 0"]`}, fail, "expected field:total"},
+		"wrong for the probe":     {outputTest{handle: billExcept(1, purchase.double), checks: `bills(), thresholds = ["reply.wrong <= 0"]`}, fail, "expected value.total"},
 		"wrong before a search":   {outputTest{handle: slowly(billExcept(1, purchase.double)), checks: "bills()", load: search}, fail, "reply.wrong"},
 		"repeated in the warm-up": {outputTest{handle: billExcept(3, purchase.bill, purchase.bill), checks: `bills(), warmup = "1s"`}, fail, "is a duplicate"},
 		"dropped in the warm-up":  {outputTest{handle: billExcept(3), checks: `bills(), warmup = "1s"`}, pass, "1 request of the warm-up"},
@@ -197,23 +197,23 @@ func TestOutputsAreJudged(t *testing.T) {
 		"a fan-out":               {outputTest{handle: purchase.split, checks: items}, pass, ""},
 		"a duplicate for an item": {outputTest{handle: secondSKU(""), checks: items + `, thresholds = ["reply.repeated <= 1k"]`}, fail, "got 1 of 2 replies"},
 		"a foreign item":          {outputTest{handle: secondSKU("other"), checks: items}, fail, `got "other"`},
-		"only counted":            {outputTest{handle: secondSKU(""), checks: `out(count = "field:items")`}, pass, "a duplicate can hide"},
+		"only counted":            {outputTest{handle: secondSKU(""), checks: `out(count = "value.items")`}, pass, "a duplicate can hide"},
 		"a fixed count":           {outputTest{handle: purchase.bill, checks: `bills(count = 2)`}, fail, "got 1 of 2 replies"},
-		"a number as count":       {outputTest{handle: purchase.bill, checks: `bills(count = "field:amount", when = "field:amount == 3")`}, fail, "got 1 of 3 replies"},
-		"text as count":           {outputTest{handle: purchase.split, checks: `out(count = "field:id")`}, plan.ExitInvalid, "neither a list nor a number"},
-		"a misspelled count":      {outputTest{handle: purchase.ignore, checks: `out(count = "field:typo")`}, plan.ExitInvalid, "a count above 0"},
-		"a misspelled distinct":   {outputTest{handle: purchase.split, checks: `out(count = "field:items", distinct = "field:typo")`}, fail, "has no field typo"},
+		"a number as count":       {outputTest{handle: purchase.bill, checks: `bills(count = "value.amount", when = "value.amount == 3")`}, fail, "got 1 of 3 replies"},
+		"text as count":           {outputTest{handle: purchase.split, checks: `out(count = "value.id")`}, plan.ExitInvalid, "neither a list nor a number"},
+		"a misspelled count":      {outputTest{handle: purchase.ignore, checks: `out(count = "value.typo")`}, plan.ExitInvalid, "a count above 0"},
+		"a misspelled distinct":   {outputTest{handle: purchase.split, checks: `out(count = "value.items", distinct = "value.typo")`}, fail, "has no field typo"},
 
 		"dead letters":        {outputTest{handle: purchase.route, checks: routes}, pass, ""},
 		"no dead letters":     {outputTest{handle: purchase.bill, checks: routes}, fail, "got no reply within 2s in dead"},
 		"either topic":        {outputTest{handle: purchase.route, checks: either}, pass, "replies came in dead instead of out"},
 		"both topics":         {outputTest{handle: billExcept(9, purchase.bill, purchase.reject), checks: either}, fail, "is a duplicate"},
 		"neither topic":       {outputTest{handle: billExcept(9), checks: either}, fail, "in out or dead"},
-		"a wrong alternative": {outputTest{handle: purchase.double, checks: `bills(["dead", "out"])`}, fail, "expected field:total"},
+		"a wrong alternative": {outputTest{handle: purchase.double, checks: `bills(["dead", "out"])`}, fail, "expected value.total"},
 		"only dead letters":   {outputTest{handle: purchase.reject, checks: either}, pass, "no reply came in out"},
 		"an empty topic":      {outputTest{handle: purchase.bill, checks: `bills(), out("dead", count = 0)`}, pass, ""},
 		"a forbidden topic":   {outputTest{handle: billExcept(9, purchase.bill, purchase.reject), checks: `bills(), out("dead", count = 0)`}, fail, "count is 0"},
-		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "field:typo < 4")`}, pass, "no request expected a reply in dead"},
+		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "value.typo < 4")`}, pass, "no request expected a reply in dead"},
 		"outputs without IDs": {outputTest{handle: purchase.bill, checks: `out(count = 0)`}, fail, "exclude their records with reply_when"},
 		"dead letters with IDs of their own": {outputTest{handle: billExcept(9, purchase.bill, foreign), checks: `bills(), out("dead", count = 0)`},
 			fail, "the record in dead at partition 0, offset 0"},
@@ -222,7 +222,7 @@ func TestOutputsAreJudged(t *testing.T) {
 		"a tolerated dead letter": {outputTest{handle: billExcept(9, purchase.bill, foreign),
 			checks: `bills(), out("dead", count = 0), thresholds = ["reply.wrong <= 1"]`}, pass, ""},
 		"another client's dead letter": {outputTest{handle: billExcept(9, purchase.bill, foreign),
-			checks: `bills(), out("dead", count = 0, reply_when = "field:id != 'other'")`}, pass, ""},
+			checks: `bills(), out("dead", count = 0, reply_when = "value.id != 'other'")`}, pass, ""},
 
 		"few dead letters":      {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 3%"]`}, pass, ""},
 		"too many dead letters": {outputTest{handle: billExcept(9, purchase.reject), checks: either + `, thresholds = ["reply.diverted_rate < 2%"]`}, fail, "2.5%"},

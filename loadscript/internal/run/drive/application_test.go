@@ -95,8 +95,8 @@ func TestApplicationVerdicts(t *testing.T) {
 	const (
 		brief   = `rate = "20/s", duration = "5s", `
 		restart = `rate = "20/s", duration = "25s", faults = [fault.restart_application(at = "12s")], `
-		checked = `replies("invoices", expect = "field:amount == request.field:amount"), `
-		large   = `replies("invoices", when = "field:amount >= 5"), `
+		checked = `replies("invoices", expect = "value.amount == request.value.amount"), `
+		large   = `replies("invoices", when = "value.amount >= 5"), `
 	)
 	at50 := func(outputs func(value string) []string) service {
 		return service{answer: func(n int, value string) []string {
@@ -140,11 +140,11 @@ func TestApplicationVerdicts(t *testing.T) {
 		"duplicates": {at50(func(v string) []string { return []string{v, v} }), "", checked + brief,
 			plan.ExitThreshold, "is a duplicate"},
 		"other events": {at50(func(v string) []string { return []string{"{}", v} }), "",
-			`replies("invoices", reply_when = "field:amount exists"), ` + brief, plan.ExitPass, "every threshold"},
+			`replies("invoices", reply_when = "value.amount exists"), ` + brief, plan.ExitPass, "every threshold"},
 		"filters":         {filters, "", large + brief, plan.ExitPass, "every threshold"},
 		"does not filter": {service{}, "", large + brief, plan.ExitThreshold, "expected no reply"},
 		"nothing to check": {service{answer: func(int, string) []string { return nil }}, "",
-			`replies("invoices", when = "field:typo > 1"), ` + brief, plan.ExitInvalid, "requests that meet when"},
+			`replies("invoices", when = "value.typo > 1"), ` + brief, plan.ExitInvalid, "requests that meet when"},
 		"no registry": {service{answer: func(int, string) []string { return []string{"\x00\x00\x00\x00\x01a"} }}, "",
 			checked + brief, plan.ExitInvalid, "pass --schema-registry"},
 
@@ -179,7 +179,7 @@ func TestApplicationVerdicts(t *testing.T) {
 
 func TestReusedIDsDoNotBlameTheApplication(t *testing.T) {
 	t.Parallel()
-	res := service{}.run(t, "", `replies("invoices", match = "field:amount"), rate = "20/s", duration = "2s"`)
+	res := service{}.run(t, "", `replies("invoices", match = "value.amount"), rate = "20/s", duration = "2s"`)
 	expect(t, res, plan.ExitInvalid)
 	if s := &res.Scenarios[0]; s.Fails("reply.repeated") || s.Bottleneck != nil {
 		t.Errorf("thresholds %+v, bottleneck %+v", s.Thresholds, s.Bottleneck)

@@ -133,8 +133,7 @@ func TestEveryKindOfFlow(t *testing.T) {
 		"zipf keys":    key(plan.Key{Kind: "zipf", N: 100, S: 0.99}),
 		"hot keys":     key(plan.Key{Kind: "hot", N: 100, Hot: 0.1, Share: 0.9}),
 		"round robin":  key(plan.Key{Kind: "round_robin", N: 7}),
-		"keys in values": func(sc *plan.Scenario) {
-			sc.Produce[0].Key = plan.Key{Kind: "field", Path: "id"}
+		"JSON and a header": func(sc *plan.Scenario) {
 			sc.Produce[0].Value = plan.Value{Kind: "json", Size: 100,
 				Fields: []plan.Field{{Name: "id", Value: plan.Value{Kind: "int", Lo: 1, Hi: 9}}}}
 			sc.Produce[0].Headers = []plan.Header{{Key: "source", Value: plan.Value{Kind: "const", Text: `"test"`}}}

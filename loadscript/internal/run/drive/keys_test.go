@@ -73,7 +73,7 @@ func TestRowsOfOneKeyKeepTheirOrder(t *testing.T) {
 	}
 	for name, change := range map[string]func(*plan.Scenario){
 		"a field":      func(*plan.Scenario) {},
-		"a key file":   func(sc *plan.Scenario) { sc.Produce[0].Key = plan.Key{Kind: "file", Pool: keys} },
+		"a key file":   func(sc *plan.Scenario) { sc.Produce[0].Key.Value = &plan.Value{Kind: "pool", Size: 2, Pool: keys} },
 		"transactions": func(sc *plan.Scenario) { sc.Produce[0].Transaction = &plan.Txn{Records: 7} },
 		"full speed": func(sc *plan.Scenario) {
 			sc.Stages, sc.Executor = nil, &plan.Executor{Kind: plan.ExecutorRecords, Records: users * steps * passes}
@@ -86,7 +86,8 @@ func TestRowsOfOneKeyKeepTheirOrder(t *testing.T) {
 				expect(t, run(t, c, load(func(sc *plan.Scenario) {
 					f := &sc.Produce[0]
 					f.Topic.Keep, f.Producers, f.Linger = true, 4, 100*time.Millisecond
-					f.Key, f.Value = plan.Key{Kind: "field", Path: "user"}, plan.Value{Kind: "pool", Size: 20, Pool: rows}
+					f.Value = plan.Value{Kind: "pool", Size: 20, Pool: rows, Documents: true, Shared: 1}
+					f.Key = plan.Key{Kind: "generated", Value: &plan.Value{Kind: plan.ValueField, Text: "user", Size: 2, List: []plan.Value{f.Value}}}
 					sc.Stages = []plan.Stage{{Kind: "hold", Name: "all", Duration: passes * time.Second, From: users * steps, To: users * steps}}
 				}, change)), plan.ExitPass)
 				trails, producers := map[string]string{}, map[int64]bool{}

@@ -268,10 +268,6 @@ func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
 		r := kgo.Record{Topic: sh.topic.plan.Name, Timestamp: sh.timestamp(now)}
 		g.Begin(now)
 		key, keyed := g.Keys.Append([]byte{}, now)
-		if g.Keys.OfValue() {
-			r.Value = g.value(now)
-			key, keyed = g.Keys.Member([]byte{}, g.Values.Document(r.Value))
-		}
 		if keyed {
 			r.Key = key
 		}
@@ -307,9 +303,7 @@ func (g *probeBuilder) value(now int64) []byte {
 
 // complete gives a probe that has its key and partition the rest of the current record, and its stamp.
 func (g *probeBuilder) complete(r *kgo.Record, now int64) {
-	if !g.Keys.OfValue() {
-		r.Value = g.value(now)
-	}
+	r.Value = g.value(now)
 	for i, v := range g.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: g.shard.flow.Headers[i].Key, Value: v.Append([]byte{}, now)})
 	}

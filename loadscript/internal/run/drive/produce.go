@@ -408,15 +408,10 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		sh.generators.Begin(now)
 	}
 	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
-	keyAt, keyEnd := stamps.Size, len(buf)
+	valueAt := len(buf)
 	buf = sh.generators.Values.Append(buf, now)
 	if sh.generators.Withheld() {
 		return
-	}
-	valueAt, valueEnd := keyEnd, len(buf)
-	if sh.generators.Keys.OfValue() {
-		buf, keyed = sh.generators.Keys.Member(buf, sh.generators.Values.Document(buf[valueAt:]))
-		keyAt, keyEnd = valueEnd, len(buf)
 	}
 	headerAt := len(buf)
 	for i, v := range sh.generators.Headers {
@@ -424,7 +419,7 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 		rec.ends[i] = len(buf)
 	}
 	rec.buf = buf // buf may have grown; it is not reallocated below
-	stamp, key, value := buf[:stamps.Size:stamps.Size], buf[keyAt:keyEnd:keyEnd], buf[valueAt:valueEnd:valueEnd]
+	stamp, key, value := buf[:stamps.Size:stamps.Size], buf[stamps.Size:valueAt:valueAt], buf[valueAt:headerAt:headerAt]
 	if sh.generators.Values.Null() {
 		value = nil
 	}

@@ -94,7 +94,7 @@ func faulty(n int) []time.Duration {
 
 func TestRepliesAreCounted(t *testing.T) {
 	t.Parallel()
-	for _, by := range [][2]string{{"key", "key"}, {"header:id", "header:id"}, {"field:id", "field:request.id"}} {
+	for _, by := range [][2]string{{"key", "key"}, {"header.id", "header.id"}, {"value.id", "value.request.id"}} {
 		res := runReplies(t, faulty, func(sc *plan.Scenario) {
 			sc.Replies.Request, _ = plan.ParseLocator(by[0])
 			sc.Replies.Reply, _ = plan.ParseLocator(by[1])

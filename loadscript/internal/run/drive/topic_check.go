@@ -270,9 +270,6 @@ func sampleRecords(s *plan.Scenario, w writer, partitions int32) (samples []capt
 		g.Begin(gen.SampleTime)
 		key, keyed := g.Keys.Append([]byte{}, gen.SampleTime)
 		r := capture.Record{Value: g.Values.Append(nil, gen.SampleTime)}
-		if g.Keys.OfValue() {
-			key, keyed = g.Keys.Member(key, g.Values.Document(r.Value))
-		}
 		if keyed {
 			r.Key, r.Partition = key, gen.PartitionBy(flow.Hash, key, partitions)
 		}

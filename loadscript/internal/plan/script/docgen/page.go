@@ -70,7 +70,7 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 		if part.text != "" {
 			fmt.Fprintf(w, "%s\n\n", part.text)
 		}
-		writeChapter(w, part.title, listed(part.tables))
+		writeChapter(w, part.title, part.tables)
 	}
 	pageMetrics(w)
 	for _, t := range docTopics {
@@ -94,15 +94,10 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 	pageBlock(w, printTests)
 }
 
-// listed returns the built-ins that the manual shows, which is one for each job.
-func listed(tables []*script.Builtin) []*script.Builtin {
-	return slices.DeleteFunc(slices.Clone(tables), func(t *script.Builtin) bool { return t.Instead != "" })
-}
-
 func pageContents(w io.Writer) {
 	for _, part := range pageParts {
 		var names []string
-		for _, t := range listed(part.tables) {
+		for _, t := range part.tables {
 			names = append(names, fmt.Sprintf("[`%s`](#%s)", t.Name, anchor(t.Name)))
 		}
 		fmt.Fprintf(w, "* **%s**: %s\n", part.title, strings.Join(names, " "))

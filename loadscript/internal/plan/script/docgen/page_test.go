@@ -38,7 +38,7 @@ func TestPageIsComplete(t *testing.T) {
 	}
 	var page strings.Builder
 	Page(&page)
-	for _, b := range listed(language.Builtins) {
+	for _, b := range language.Builtins {
 		if n := strings.Count(page.String(), "### `"+b.Name+"`\n"); n != 1 {
 			t.Errorf("%s appears on the page %d times", b.Name, n)
 		}

@@ -69,7 +69,7 @@ func Doc(w io.Writer, name string) bool {
 	}
 	for _, t := range language.Builtins {
 		module, _, member := strings.Cut(t.Name, ".")
-		if t.Name == name || (member && module == name && t.Instead == "") {
+		if t.Name == name || (member && module == name) {
 			if found {
 				fmt.Fprintln(w)
 			}
@@ -88,7 +88,7 @@ func printIndex(w io.Writer) {
 	printProse(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n")
 	printCall(w, "  ", language.Example)
 	names, topics := columns.Table{Indent: "  "}, columns.Table{Indent: "  "}
-	for _, t := range listed(language.Builtins) {
+	for _, t := range language.Builtins {
 		names.Add(t.Name, firstSentence(t.Doc))
 	}
 	names.Add("print", "Writes to stderr while the script is evaluated.")
@@ -137,9 +137,6 @@ func printBuiltin(w io.Writer, t *script.Builtin) {
 	printWrapped(w, "  ", t.Doc)
 	if t.Returns != "" {
 		printWrapped(w, "  ", "Returns "+t.Returns+".")
-	}
-	if t.Instead != "" {
-		printWrapped(w, "  ", "It keeps working, but new scripts write "+t.Instead+".")
 	}
 	if len(t.Params) > 0 || t.Rest != nil {
 		fmt.Fprintln(w)

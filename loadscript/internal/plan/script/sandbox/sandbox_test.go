@@ -25,7 +25,7 @@ func TestReadCancelled(t *testing.T) {
 func TestPoolsReachTheParent(t *testing.T) {
 	s, err := script.Load(t.Context(), script.Options{Path: "../testdata/design/x.star", Source: []byte(`
 lines = gen.file("lib/orders.ndjson")
-scenario("s", produce("a", value = lines, key = keys.file("lib/customers.txt"), headers = {"h": lines}),
+scenario("s", produce("a", value = lines, key = gen.file("lib/customers.txt"), headers = {"h": lines}),
     produce("b", key = lines, value = gen.protobuf("lib/shop.desc", gen.json({"id": gen.seq()}), message = "shop.Order")),
     process("a", to = "c", group = "g", value = lines), rate = 5, duration = "5s")
 scenario("decoded", produce("a", key = gen.uuid()), consume("a", schema = "lib/shop.desc", message = "shop.Order"),

@@ -18,7 +18,7 @@ func TestLargeFileIsStreamed(t *testing.T) {
 	}
 	var printed strings.Builder
 	s, err := Read(t.Context(), script.Options{Path: filepath.Join(dir, "x.star"), Print: &printed, Source: []byte(`print("once")
-scenario("s", produce("t", key = keys.file("rows"), value = [gen.file("rows")]), executor = records(1))`)})
+scenario("s", produce("t", key = gen.file("rows"), value = [gen.file("rows")]), executor = records(1))`)})
 	if err != nil || strings.Count(printed.String(), "once") != 1 {
 		t.Fatalf("%v, and the script printed %q", err, &printed)
 	}

@@ -4,7 +4,7 @@ orders = topic("orders", partitions = 4)
 row = gen.template("{{seq}},{{country}},{{ now }}", {"country": gen.pick(["de", "fr"])})
 scenario(
     "shapes",
-    produce(orders, value = row, key = keys.file("lib/customers.txt"), headers = {"source": "load", "trace": gen.uuid(), "n": 5}),
+    produce(orders, value = row, key = gen.file("lib/customers.txt"), headers = {"source": "load", "trace": gen.uuid(), "n": 5}),
     produce("lines", value = gen.file("//lib/orders.ndjson")),
     produce("made", value = gen.custom(lambda i: {"id": i, "even": i % 2 == 0}, pool = 4)),
     produce("sized", value = gen.text(sizes.mix({"1KiB": 9, "64KiB": 1}))),
@@ -26,4 +26,4 @@ scenario("closed", produce(orders), executor = clients(50, "1m", think_time = "1
 scenario("fast", produce(orders), executor = full_speed("1m", in_flight = 1000), warmup = "5s")
 scenario("count", produce(orders), executor = records("1M"))
 scenario("stress", produce(orders, value = gen.bytes(sizes.uniform("100B", "200B"))), stages = shape.stress("1MB/s", "3MB/s", step = "1MB/s", each = "10s"))
-scenario("soak", produce(orders), stages = shape.soak("1k/s", "1m", ramp = "10s"))
+scenario("soak", produce(orders), stages = [ramp("10s", "1k/s", name = "up"), hold("1m", "1k/s", name = "steady")])
