@@ -34,11 +34,6 @@ builds:
     main: ./loadscript/cmd/loadscript
     binary: loadscript
   - <<: *build
-    id: logdump
-    main: ./tools/logdump
-    binary: logdump
-    goos: [linux]
-  - <<: *build
     id: wiredump
     main: ./tools/wiredump
     binary: wiredump
@@ -93,7 +88,6 @@ nfpms:
       - {src: /usr/lib/streambus/loadscript, dst: /usr/bin/loadscript, type: symlink}
       - {src: /usr/lib/streambus/preflight, dst: /usr/bin/streambus-preflight, type: symlink}
       - {src: /usr/lib/streambus/governor, dst: /usr/bin/streambus-governor, type: symlink}
-      - {src: /usr/lib/streambus/logdump, dst: /usr/bin/streambus-logdump, type: symlink}
       - {src: /usr/lib/streambus/wiredump, dst: /usr/bin/streambus-wiredump, type: symlink}
       - {src: deploy/streambus.service, dst: /usr/lib/systemd/system/streambus.service}
       - {src: deploy/streambus.sysusers, dst: /usr/lib/sysusers.d/streambus.conf}

@@ -2,7 +2,7 @@
 GO        ?= go
 TAGS      := iouring
 LDFLAGS   := -checklinkname=0
-PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
+PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/wiredump ./tools/governor ./tools/preflight
 MODULE     = $(shell $(GO) list -m)
 TOOL       = $(GO) tool -modfile=tools/dev/go.mod
 PROGRESS  := sh tools/dev/progress.sh
@@ -37,7 +37,7 @@ help-all: ## list all targets
 		END {for (i = 0; i < n; i++) printf "%s%s\n%s", i ? "\n" : "", order[i], list[order[i]]}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight
+build: ## build bin/: streambus, loadscript, wiredump, governor, preflight
 	@echo 'building the programs in bin/; the first build takes a few minutes'
 	@$(PROGRESS) compiling $(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
 

@@ -12,7 +12,7 @@ show() { # NAME FILE
 show 'Go' "$(go env GOROOT)/LICENSE"
 show 'uPlot' internal/uplot/uPlot.LICENSE
 go list -deps -tags "$tags" -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}} {{.Dir}}{{end}}{{end}}' ./broker/cmd/... ./loadscript/cmd/... \
-	./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight |
+	./tools/wiredump ./tools/governor ./tools/preflight |
 	sort -u | while read -r module version dir; do
 	found=
 	for file in "$dir"/LICEN[CS]E* "$dir"/COPYING* "$dir"/NOTICE*; do

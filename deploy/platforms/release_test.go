@@ -70,7 +70,8 @@ func previousRelease(t *testing.T, version string) string {
 	source := t.TempDir()
 	shell(t, source, `git -C "$1" archive "$2" | tar -x
 		go build -buildvcs=false -tags=iouring -ldflags=-checklinkname=0 -o bin/ ./broker/cmd/streambus
-		ln -s "$3"/{loadscript,logdump,wiredump,governor,preflight} bin`, testenv.Root(), dynamicUserRelease, testenv.Bin(t))
+		ln -s "$3"/{loadscript,wiredump,governor,preflight} bin
+		ln -s streambus bin/logdump # that release packages it, but no test runs it`, testenv.Root(), dynamicUserRelease, testenv.Bin(t))
 	return release(t, source, source+"/bin", version, false)
 }
 

@@ -1,5 +1,5 @@
 // Package inspect reads the files of a data directory, and reports their contents as rows and their problems as
-// findings. It implements `streambus log` and tools/logdump, which cannot import engine/internal.
+// findings. It implements `streambus log`, which cannot import engine/internal.
 //
 // It is read-only: it never opens the engine, takes no lock and repairs nothing. The formats are documented beside
 // their writers (see engine/FORMAT.md). The readers here follow that documentation instead of sharing the writers'

@@ -29,7 +29,7 @@ Usage:
       Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md. It pools all rounds of each benchmark's newest commit.
       Default: -o bin/benchmarks.
   benchreport summary [-pool DIR] FILE...
-      Print the main figures beside their baselines, and the targets, met or missed. "storage" is an alias.
+      Print the main figures beside their baselines, and the targets, met or missed.
       -pool adds the rounds in DIR that have the same benchmark, commit, machine, disk and length.
   benchreport plan [-count 8] [-alpha 0.05] BASE
       Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
@@ -83,7 +83,7 @@ func run(args []string, out, errs io.Writer) error {
 			return cmp.Or(err, errors.New("report: no results; run a suite first, such as make benchmark-storage"))
 		}
 		return writeReport(s.pooled(), *dir, errs)
-	case "summary", "storage":
+	case "summary":
 		dir := f.String("pool", "", "directory with earlier runs, whose rounds of the same benchmarks count too")
 		if err := f.Parse(args[1:]); err != nil {
 			return err

@@ -84,7 +84,7 @@ func TestEachKindOfRule(t *testing.T) {
 
 		{"broker/x.go", m + "broker/internal/testsupport/harness", "test helper"},
 		{"engine/x.go", m + "internal/testsupport/launch", "test helper"},
-		{"tools/logdump/x.go", m + "tools/testenv", "test helper"},
+		{"tools/wiredump/x.go", m + "tools/testenv", "test helper"},
 		{"broker/brokertest/x.go", m + "internal/testsupport/launch", ""},
 
 		{"broker/internal/server/api/x.go", "github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},

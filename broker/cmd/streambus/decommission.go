@@ -80,12 +80,10 @@ existing ones with ` + "`streambus cluster balance`.",
 func unregisterCommand(r *remote) *cobra.Command {
 	var wait bool
 	c := &cobra.Command{
-		Use: "unregister ID...", Aliases: []string{"forget"}, Short: "Remove decommissioned brokers from the cluster",
+		Use: "unregister ID...", Short: "Remove decommissioned brokers from the cluster",
 		Args: cobra.MinimumNArgs(1),
 		Long: `Remove decommissioned brokers from the cluster. They must be stopped and hold no replicas: ` + "`streambus cluster drain ID...`" + `
-reassigns them, whether the brokers are running or not. If one is a quorum voter, another broker takes its vote.
-
-The former name of this command, forget, still works.`,
+reassigns them, whether the brokers are running or not. If one is a quorum voter, another broker takes its vote.`,
 		Example: "  streambus cluster unregister 3\n  streambus cluster unregister 4 5 --wait",
 		RunE: onBrokers(r, func(ctx context.Context, a *admin.Client, ids []int32) (rows []admin.Result, err error) {
 			stopped := func(all []admin.Node) bool {

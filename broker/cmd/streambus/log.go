@@ -48,8 +48,9 @@ func logDump() *cobra.Command {
 		Use: "dump PATH...", Short: "Print the contents of log files", Args: cobra.MinimumNArgs(1),
 		Long: `Print the contents of log files. PATH is a data directory, a partition directory (orders-0), a file in either, a .log object
 from a bucket, or an Apache Kafka segment. Each line begins with its kind of row; a line that begins with # names the
-columns. Times are UTC, and "at" is a byte position. Keys and values are quoted as in Go, with \x20 for a space. The records
-of __cluster_metadata-0 contain SCRAM credentials: do not share them.
+columns. An empty column is "-", times are UTC, and "at" is a byte position. Keys and values are quoted as in Go, with \x20
+for a space. In JSON, times are milliseconds, and bytes that are not UTF-8 are {"base64": "..."}. The records of
+__cluster_metadata-0 contain SCRAM credentials: do not share them.
 ` + findingsHelp,
 		Example: `  streambus log dump /var/lib/streambus/orders-0/00000000000000000000.log
   streambus log dump --values --from 4711 --max 3 /var/lib/streambus/orders-0
@@ -85,6 +86,9 @@ directory, in which only the .log files are checked. Nothing is modified.
 Rows of kind plan say what the next start does with each log that it does not simply keep: replay, adopt, discard,
 set aside, remove, offline or refuse. The start follows the same plan. An offline log or a refused start counts as
 corruption.
+
+Two faults are undetectable. A last frame of the commit log that was flushed and then lost looks unfinished, unless a mark
+follows it. And no checksum covers the leader epochs of batches above the checkpoint, or in a segment that awaits its seal.
 
 Stop the broker first, or pass --online, which rereads apparent corruption because the broker may be writing it.
 ` + findingsHelp + `

@@ -95,7 +95,7 @@ clients run, use ` + "`streambus mirror cutover --rehearse`" + ` instead.`,
 
 func (m *mirrorFlags) cutoverCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "cutover --from HOST:PORT", Aliases: []string{"turn-over"}, Args: cobra.NoArgs,
+		Use: "cutover --from HOST:PORT", Args: cobra.NoArgs,
 		Short: "Catch up, verify, and let producers write to the mirror topics",
 		Long: `Stop the source's producers and consumers first. The command mirrors until the source has received nothing for 3 seconds,
 verifies as ` + "`streambus mirror verify`" + ` does, and prints that table to stderr. If nothing differs, the topics accept producers
@@ -156,13 +156,11 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 	f.StringVar(&m.from.TokenFile, "from-sasl-token-file", "", "--sasl-token-file `FILE` for the source")
 	f.StringSliceVar(&m.o.Topics, "topic", nil, "`NAME` or pattern (orders-*) of topics; default: all whose names do not begin with _, and for mirror and verify also _schemas")
 	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the source's if there are enough brokers, and at least the target's default)")
-	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
+	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs")
 	f.BoolVar(&m.o.Quotas, "quotas", false, "mirror all client quotas too, as a standby needs")
 	f.DurationVar(&m.o.KeepDeleted, "keep-deleted", admin.DefaultKeepDeleted, "the least time that the target keeps its copy of a topic that the source has deleted")
 	f.StringArrayVar(&m.o.Waive, "waive", nil,
 		"accept the differences of one `KIND[:NAME]` of the verification table, such as access or 'setting:logs-*'; repeatable")
-	f.BoolVar(&m.o.ACLs, "rules", true, "")
-	f.Lookup("rules").Hidden = true
 }
 
 // run connects to both clusters for f.

@@ -53,7 +53,7 @@ func reassignCommand(r *remote) *cobra.Command {
 	var to, file string
 	var cancel bool
 	c := &cobra.Command{
-		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"},
+		Use:   "reassign TOPIC[:PARTITION,...] --to ID,...",
 		Short: "Reassign partitions to the given brokers, or cancel reassignments",
 		Args: func(c *cobra.Command, args []string) error {
 			if cancel {
@@ -76,9 +76,7 @@ that it lists, in that order. Paths in log_dirs have no effect, because a broker
 
 With --cancel, return the named partitions, or all, to the replicas that they had before the reassignment in progress,
 whichever command started it. That command fails, and starts no further batch. Completed reassignments stay. The autopilot
-starts nothing for autopilot.delay.ms afterwards.
-
-The former name of this command, move, still works.`,
+starts nothing for autopilot.delay.ms afterwards.`,
 		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB\n" +
 			"  streambus cluster reassign --reassignment-json-file move.json --dry-run\n  streambus cluster reassign --cancel",
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,22 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/proof/flushwatch"
 )
-
-// TestMain lets the test binary act as logdump, to test exit codes and pipes with a real process.
-func TestMain(m *testing.M) {
-	if os.Getenv("BE_LOGDUMP") != "" {
-		main()
-	}
-	goleak.VerifyTestMain(m)
-}
-
-var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 // dataDir creates a data directory with one log. It has a sealed segment, a compressed batch, and batches with and
 // without a producer ID.
@@ -97,23 +84,28 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func dump(args ...string) (stdout, stderr string, code int) {
-	var out, errs bytes.Buffer
-	code = run(args, &out, &errs)
-	return out.String(), errs.String(), code
+// runLog returns what a subcommand of `streambus log` prints.
+func runLog(t *testing.T, args ...string) string {
+	t.Helper()
+	var out bytes.Buffer
+	root := rootCommand()
+	root.SetArgs(append([]string{"log"}, args...))
+	root.SetOut(&out)
+	root.SetErr(&out)
+	must(t, root.Execute())
+	return out.String()
 }
 
-// normalize replaces the values that vary between runs: commit log generations and the checksums over random data or
+// normalizeDump replaces the values that vary between runs: commit log generations and the checksums over random data or
 // times.
-func normalize(s, dir string) string {
+func normalizeDump(s, dir string) string {
 	s = strings.ReplaceAll(s, dir, "DATA")
 	s = regexp.MustCompile(`(?m)^((?:file|frame|mark) .*) [0-9a-f]{16} (.*)$`).ReplaceAllString(s, "$1 GENERATION $2")
 	s = regexp.MustCompile(`(?m)^((?:file|frame|mark) .*) [0-9a-f]{8} +((?:no +|yes +)?(?:ok|bad))$`).ReplaceAllString(s, "$1 CRC $2")
 	return regexp.MustCompile(`(?m)^(recap .*) [0-9a-f]{8} (ok|bad)$`).ReplaceAllString(s, "$1 CRC $2")
 }
 
-// TestGolden checks the output for each file type.
-func TestGolden(t *testing.T) {
+func TestDumpOfEachFileType(t *testing.T) {
 	dir := dataDir(t)
 	log := filepath.Join(dir, "orders-0")
 	for name, args := range map[string][]string{
@@ -128,32 +120,26 @@ func TestGolden(t *testing.T) {
 		"seal":       {"--records", filepath.Join(log, fmt.Sprintf("%020d.seal", 0))},
 		"values":     {"--values", "--from=2", log},
 		"json":       {"--values", "--format=json", "--max=5", filepath.Join(log, fmt.Sprintf("%020d.log", 0))},
-		"verify":     {"--verify", dir},
 	} {
 		t.Run(name, func(t *testing.T) {
-			stdout, stderr, code := dump(args...)
-			got := fmt.Sprintf("%s%sexit %d\n", normalize(stdout, dir), stderr, code)
-			golden := filepath.Join("testdata", name+".golden")
+			got := normalizeDump(runLog(t, append([]string{"dump"}, args...)...), dir)
+			golden := filepath.Join("testdata", "dump", name+".golden")
 			if *rewrite {
-				must(t, os.MkdirAll("testdata", 0o755))
 				must(t, os.WriteFile(golden, []byte(got), 0o644))
 			}
 			want, err := os.ReadFile(golden)
 			must(t, err)
 			if got != string(want) {
-				t.Errorf("got\n%s\nwant\n%s\n(go test ./tools/logdump -run TestGolden -rewrite)", got, want)
+				t.Errorf("got\n%s\nwant\n%s\n(go test ./broker/cmd/streambus -run TestDumpOfEachFileType -rewrite)", got, want)
 			}
 		})
 	}
 }
 
 // Every row has as many columns as its heading, and text output is printable ASCII.
-func TestColumns(t *testing.T) {
+func TestDumpColumns(t *testing.T) {
 	dir := dataDir(t)
-	stdout, _, code := dump("--values", dir)
-	if code != exitOK {
-		t.Fatalf("exit %d", code)
-	}
+	stdout := runLog(t, "dump", "--values", dir)
 	columns := 0
 	for line := range strings.Lines(stdout) {
 		if strings.ContainsFunc(strings.TrimSuffix(line, "\n"), func(r rune) bool { return r < ' ' || r > '~' }) {
@@ -167,27 +153,11 @@ func TestColumns(t *testing.T) {
 			t.Errorf("%d columns, the heading has %d: %s", n, columns, line)
 		}
 	}
-	stdout, _, _ = dump("--values", "--format=json", dir)
+	stdout = runLog(t, "dump", "--values", "--format=json", dir)
 	for line := range strings.Lines(stdout) {
 		var o map[string]any
 		if err := json.Unmarshal([]byte(line), &o); err != nil || o["kind"] == nil || o["file"] == nil {
 			t.Errorf("%v: %s", err, line)
 		}
-	}
-}
-
-func TestUsage(t *testing.T) {
-	stdout, _, code := dump("--help")
-	if code != exitOK || !strings.Contains(stdout, "Examples:") {
-		t.Errorf("--help: exit %d, %q", code, stdout)
-	}
-	for _, args := range [][]string{{}, {"--nonsense", "/"}, {"--format=xml", "/"}, {"--max=-1", "/"},
-		{"--verify", "--records", "/"}, {"/does/not/exist"}} {
-		if stdout, stderr, code := dump(args...); code != exitUsage || stdout != "" || !strings.HasPrefix(stderr, "logdump: ") {
-			t.Errorf("%v: exit %d, %q, %q", args, code, stdout, stderr)
-		}
-	}
-	if _, stderr, code := dump("--verify", "/does/not/exist"); code != exitUsage || strings.Contains(stderr, "0 corrupt") {
-		t.Errorf("a missing path verified as intact: exit %d, %q", code, stderr)
 	}
 }
