@@ -32,9 +32,6 @@ func openAuthorizer(c *config.Config, store *meta.Store, log *slog.Logger) *api.
 	if count == 0 && !c.Bool("allow.everyone.if.no.acl.found") {
 		log.Warn("no ACLs exist yet, so only super users have access; to grant it: streambus acl create --allow NAME --topic TOPIC --produce")
 	}
-	if c.UsesGroups() {
-		store.Watch(api.LogGroupACLs(log))
-	}
 	return newAuthorizer(c, store)
 }
 

@@ -46,8 +46,8 @@ type callHandler = func(ctx context.Context, call int8, body []byte) ([]byte, er
 
 var errStarting = transport.Reject(wire.CodeBrokerNotAvailable, errors.New("the broker is starting"))
 
-// serveRepair answers that a starting broker has no replicas. A caller would take an error for an older release, whose replicas
-// count as intact.
+// serveRepair answers that a starting broker has no replicas. A caller of release 0.9 would take an error to mean that
+// they are intact.
 func (o *membership) serveRepair(ctx context.Context, call int8, body []byte) ([]byte, error) {
 	var repairs *repair.Server
 	if local := o.local.Load(); local != nil {

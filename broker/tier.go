@@ -129,8 +129,6 @@ func (o *membership) askOffsets(ctx context.Context, broker int32, topic meta.UU
 	body, err := o.cluster.Peers.Call(ctx, leader, rpc.CallLocalOffsets, rpc.TierPartition{Topic: topic, Index: n})
 	if err == nil {
 		err = rpc.Decode(body, &out)
-	} else if transport.IsUnknownCall(err) {
-		err = fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 	}
 	return out.Start, out.Stable, err
 }

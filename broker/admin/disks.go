@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
@@ -71,10 +70,9 @@ func (d diskReport) other() int64 {
 // brokerReport is what a plan needs to know from a broker itself.
 type brokerReport struct {
 	diskReport
-	reserve       int64 // free bytes that replicas cannot use
-	maxReplicas   int   // 0 if unknown
-	streamBus     bool
-	ignoresCordon bool // its release stores the setting, but does not place replicas by it
+	reserve     int64 // free bytes that replicas cannot use
+	maxReplicas int   // 0 if unknown
+	streamBus   bool
 }
 
 // describeBrokers asks the live brokers for their reports. One that does not respond has none.
@@ -104,16 +102,13 @@ func describeBroker(ctx context.Context, broker kmsg.Requestor, id int32) (r bro
 	if r.diskReport, err = describeDisk(ctx, broker, nil); err != nil {
 		return r, err
 	}
-	settings, err := brokerValues(ctx, broker, id, cordonKey, reserveKey, placement.MaxReplicasKey)
+	settings, err := brokerValues(ctx, broker, id, reserveKey, placement.MaxReplicasKey)
 	if n, err := strconv.Atoi(deref(settings[placement.MaxReplicasKey].Value, "")); err == nil {
 		r.maxReplicas = max(n, 1) // a broker that allows none has replicas already
 	}
 	if s, ok := settings[reserveKey]; ok {
 		r.streamBus = true
 		r.reserve, _ = strconv.ParseInt(deref(s.Value, ""), 10, 64) // the broker has validated it
-	}
-	if strings.Contains(deref(settings[cordonKey].Documentation, ""), noEffectMarker) {
-		r.ignoresCordon, r.cordoned = true, len(listItems(deref(settings[cordonKey].Value, ""))) > 0
 	}
 	return r, err
 }

@@ -136,12 +136,7 @@ func (c *Client) cordonForDrain(ctx context.Context, p *plan, ids []int32) (hono
 			return false, err
 		}
 	}
-	old := slices.DeleteFunc(slices.Clone(p.nodes), func(n Node) bool { return !p.reports[n.ID].ignoresCordon })
-	if len(old) > 0 {
-		p.how.notify("%s a release that ignores the cordon of a drained broker while it is the controller. %s",
-			idsOf(old).have("broker"), consequence)
-	}
-	return len(old) == 0, nil
+	return true, nil
 }
 
 // moveVotes takes the quorum votes from drained brokers. A sole voter's vote must move, because once it has stopped,

@@ -66,11 +66,9 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 		return o, err
 	}
 	factor, topics := 0, underReplicated(all)
-	var groups groupSupport
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Controller }); i >= 0 && len(nodes) > 1 && !reported.isSilent(nodes[i].ID) {
 		if factor = defaultFactor(ctx, informant, nodes[i].ID); factor > 0 { // the caller is an operator
 			topics, o.Autopilot = topicNames(all), describeAutopilot(ctx, informant, nodes[i].ID)
-			groups = describeGroupSupport(ctx, informant, slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return reported.isSilent(n.ID) }))
 		}
 	}
 	settings, err := c.topicValues(ctx, informant, topics, minISR, throttledReplicas, balanceKey)
@@ -83,7 +81,6 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	running := o.queryController(ctx, c, informant)
 	o.count(all, running)
 	found := diagnose(&o, all, running, settings)
-	found.groups = groups
 	found.probeResult, found.weaknesses = reported, findWeaknesses(nodes, all, running, settings, factor)
 	c.measureProgress(ctx, found.laggards, func(id int32) bool {
 		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(reported.full, fmt.Sprint(id)) && !reported.isSilent(id)

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/broker/admin/internal/kafka"
 	"github.com/streambus/streambus/broker/internal/base/problem"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -82,8 +80,5 @@ func (c *Client) releaseBroker(ctx context.Context, id int32) error {
 	what := fmt.Sprintf("release broker %d", id)
 	err := kafka.ConfigUpdate{Type: kmsg.ConfigResourceTypeBroker}.AlterOne(ctx, c.kgo, problem.AutopilotResource,
 		kafka.Changes(nil, problem.EmptiedKey(id))...)
-	if errors.Is(err, kerr.InvalidRequest) {
-		return fmt.Errorf("%s: the controller runs a release that does not record emptied brokers; finish the upgrade first", what)
-	}
 	return c.explain(what, err)
 }

@@ -25,7 +25,6 @@ type findings struct {
 
 	probeResult
 	weaknesses weaknesses
-	groups     groupSupport
 
 	fenced []string // IDs of fenced brokers
 	empty  nameList // brokers without replicas
@@ -146,7 +145,6 @@ func (f findings) warnings(o *Overview) []string {
 	warn(o.Autopilot.State == "blocked", "%s", o.Autopilot.sentence())
 	out = append(append(out, quorumWarnings(o.Brokers)...), lagging...)
 	out = append(out, f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Rejects == "" && !p.Notice })...)
-	warn(f.groups.warning() != "", "%s", f.groups.warning())
 	warn(len(f.empty) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.empty.have("broker"))
 	if len(f.problems.warnings(func(_ int32, p problem.Problem) bool { return p.Code == problem.Restoring })) > 0 {
 		f.weaknesses = weaknesses{} // the controller is adding the replicas

@@ -91,9 +91,6 @@ func (p *process) inquire() {
 }
 
 func (p *process) confirm(request rpc.Replacement) any {
-	if p.verifier == nil {
-		return errNotController
-	}
 	var local verify.Witness
 	if r := p.replicas[decisions.Partition{Topic: request.Topic, Index: request.Index}]; r != nil {
 		local = verify.Witness{Role: r.Role(), Log: r.log, Corrupt: r.log.corrupt()}

@@ -44,7 +44,7 @@
 //	autopilot_test.go        decisions.Autopilot heals and balances, while brokers are lost and partitions grow: TestAutopilot
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
-//	pipelining_test.go       leaders fail while followers are ahead of their flush: TestPipelining, TestOldReleases
+//	pipelining_test.go       leaders fail while followers are ahead of their flush: TestPipelining
 //	bursts_test.go           partitions of a healthy cluster idle between bursts of writes: TestBursts
 //	demotion_test.go         brokers with slow disks are demoted and promoted: TestDemotions
 //	full_test.go             disks stay full: TestFullDisks

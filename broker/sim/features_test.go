@@ -24,11 +24,11 @@ type feature struct {
 
 // The features, which init fills in, because their functions refer to them.
 var (
-	transactions, compaction, corruption, forgery, lostTails, wrongClocks, fullDisks, pipelining, oldReleases, bursts feature
-	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions, idempotence                                   feature
+	transactions, compaction, corruption, forgery, lostTails, wrongClocks, fullDisks, pipelining, bursts feature
+	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions, idempotence                      feature
 
 	features = []*feature{&transactions, &compaction, &corruption, &forgery, &lostTails, &wrongClocks, &fullDisks, &pipelining,
-		&oldReleases, &bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions, &idempotence}
+		&bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions, &idempotence}
 )
 
 func init() {
@@ -47,7 +47,6 @@ func init() {
 		schedules: []schedule{allFull, fullPreferred}}
 	pipelining = feature{name: "pipelining", inject: (*world).overtake,
 		schedules: []schedule{ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, laneBusy}}
-	oldReleases = feature{name: "old-releases", schedules: []schedule{oldLeader, oldFollower}}
 	bursts = feature{name: "bursts", finish: (*world).idleAndBurst, rarely: 4}
 	adminOperations = feature{name: "admin", inject: (*world).adminOperation}
 	forcedQuorum = feature{name: "force-quorum", inject: oneIn(8, (*world).loseQuorum)}
@@ -102,13 +101,12 @@ func drawLimits(seed uint64, rng *rand.Rand, focus ...*feature) limits {
 	l.weights[rng.IntN(len(faults))] += 10
 	odds := 2 + rng.IntN(6) + 8*len(focus) // some seeds have many features, and some hardly any
 	for _, f := range features {
+		if f == &bursts {
+			rng.IntN(odds) // The regression seeds depend on a draw at this point.
+		}
 		if f.drawn(seed, rng, odds) || slices.Contains(focus, f) {
 			l.features = append(l.features, f)
 		}
-	}
-	if l.has(&oldReleases) && slices.ContainsFunc([]*feature{&lostTails, &compaction, &corruption, &forgery}, l.has) {
-		// Those releases have known ways to lose records with these features.
-		l.features = slices.DeleteFunc(l.features, func(f *feature) bool { return f == &oldReleases })
 	}
 	l.faults = max(l.faults*3/max(len(l.features)+1, 3), 4) // each feature adds its own
 	if l.has(&layoutChanges) || l.has(&autopilot) {

@@ -42,9 +42,6 @@ func (p *process) fetchSettings() *replication.Shared {
 			w.tracef("broker %d: %s %s: %s %v", p.n.id, message, partition, reason, args)
 		},
 	}
-	if p.n.legacy {
-		s.PartitionBytes = 0 // one batch for each fetch, and no window
-	}
 	return s
 }
 
@@ -54,12 +51,9 @@ type route struct {
 	lane   replication.Lane
 }
 
-// fetcherFor returns the fetcher for a replica's current role. A broker of an older release has one lane.
+// fetcherFor returns the fetcher for a replica's current role.
 func (p *process) fetcherFor(r *replica, leader int32) *fetcher {
 	to := route{leader, replication.LaneOf(&r.role)}
-	if p.n.legacy {
-		to.lane = replication.InSync
-	}
 	s := p.fetchers[to]
 	if s == nil {
 		s = &fetcher{p: p, leader: leader, core: replication.NewCore(p.fetching, leader), following: map[*replica]bool{}}

@@ -22,8 +22,6 @@ import (
 
 // node is a machine: the state that survives a restart of the broker.
 type node struct {
-	legacy bool // it runs a release that has neither pipelining nor surveys
-
 	w          *world
 	id         int32
 	rack       string
@@ -112,7 +110,7 @@ type process struct {
 	controllerShell
 	reconciler
 	healthShell
-	verifier         *verify.Core         // nil in an old release
+	verifier         *verify.Core
 	stepping         map[*verify.Run]bool // the runs that await digests
 	repair           *repair.Core
 	fetching         *replication.Shared
@@ -133,7 +131,6 @@ type decision struct {
 const tick = 100 * time.Millisecond
 
 func (n *node) start() {
-	n.legacy = n.w.limits.has(&oldReleases) && !n.w.faultsOff && n.w.chance(5)
 	w := n.w
 	p := &process{
 		n: n, w: w, incarnation: meta.NewUUID(), raftConns: map[int32]*conn{},
@@ -174,9 +171,7 @@ func (n *node) start() {
 		p.every(10*time.Millisecond, p.runCoordinators)
 	}
 	p.every(500*time.Millisecond, p.reportHealth)
-	if !n.legacy {
-		p.startVerifier()
-	}
+	p.startVerifier()
 	if w.limits.has(&corruption) {
 		p.every(200*time.Millisecond, p.runRepair)
 		p.every(time.Second, p.scrub)
@@ -446,19 +441,11 @@ func (w *world) call(from, to *process, f func(respond func(error)), done func(e
 
 // registration returns the broker's registration record.
 func (p *process) registration() meta.Broker {
-	b := meta.Broker{
+	return meta.Broker{
 		ID: p.n.id, Rack: p.n.rack, Directory: p.store.Member().Directory(), Incarnation: p.incarnation, PeerListener: "P",
 		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}},
-		Features:  map[string]meta.Range{},
+		Features:  meta.SupportedFeatures(),
 	}
-	if !p.n.legacy {
-		b.Features[meta.LogElections], b.Features[meta.ReplicaVerification] = meta.Range{Max: 1}, meta.Range{Max: 1}
-		b.Features[meta.TopicDefaults] = meta.Range{Max: 1}
-	}
-	for _, f := range meta.Features {
-		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
-	}
-	return b
 }
 
 // register registers this incarnation with the controller, and retries until it succeeds.

@@ -19,8 +19,6 @@ const (
 	flushFails     schedule = "a leader's flush fails after a follower has flushed the records"
 	severalFetches schedule = "several responses of one partition are in flight"
 	responseGap    schedule = "a follower rejects a response that follows a dropped one"
-	oldLeader      schedule = "a pipelining follower fetches from a leader without pipelining"
-	oldFollower    schedule = "a follower without pipelining receives unflushed records"
 	laneBusy       schedule = "a replica waits to return to a lane that may still have responses for it"
 
 	electionWaits   schedule = "a partition stays offline until another eligible replica runs"
@@ -64,9 +62,6 @@ const (
 
 // TestPipelining simulates leaders that fail while followers are ahead of their flush.
 func TestPipelining(t *testing.T) { seeds(t, 3, &pipelining) }
-
-// TestOldReleases simulates brokers without pipelining, surveys and verification.
-func TestOldReleases(t *testing.T) { seeds(t, 10, &oldReleases) }
 
 // cover counts a schedule if it happens now.
 func (w *world) cover(s schedule, happens bool) {

@@ -200,7 +200,7 @@ func (x localReplica) Verdict() reconcile.Verdict { return x.p.verdicts.InForce(
 func (x localReplica) Log() reconcile.LogState {
 	r := x.replica()
 	s := r.logState()
-	s.Compact, s.Syncing, s.SameLeader = r.compacted(), r.log.syncing, r.log.syncing && r.log.syncEpoch == r.role.Epoch
+	s.Compact = r.compacted()
 	return s
 }
 

@@ -333,7 +333,7 @@ func (r *replica) flush() {
 		}
 		r.flush()
 	})
-	if r.role.Leads() && !r.failed && !r.p.n.legacy && !r.p.w.chance(10) { // the engine's cache may be full
+	if r.role.Leads() && !r.failed && !r.p.w.chance(10) { // the engine's cache may be full
 		r.log.sending = end
 		r.wakeReaders(end)
 	}

@@ -48,14 +48,6 @@ func newFetchSession(p *process, to *fetcher) *fetchSession {
 // fetch handles a follower's request.
 func (f *fetchSession) fetch(req *wire.FetchRequest) {
 	w := f.p.w
-	for _, t := range req.Topics {
-		for n := range t.Partitions {
-			if in := &t.Partitions[n]; f.p.n.legacy {
-				w.cover(oldLeader, in.WindowBytes > 0)
-				in.WindowBytes = 0
-			}
-		}
-	}
 	f.waiting = append(f.waiting, waitingFetch{w.now + time.Duration(req.MaxWaitMs)*time.Millisecond, int(req.MaxBytes)})
 	f.core.Fetch(req, f.p.store.Image().EligibleForISR)
 	f.serve()
@@ -93,9 +85,6 @@ func (f *fetchSession) splice(response *wire.FetchResponse) {
 			in := &t.Partitions[n]
 			if in.RecordsSize > 0 {
 				in.Records, f.records = f.records[0], f.records[1:]
-			}
-			if f.p.n.legacy {
-				in.Tags.Covers = wire.OffsetRange{}
 			}
 		}
 	}
@@ -136,7 +125,6 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 		}
 	}
 	w.cover(severalFetches, from > f.acked[r])
-	w.cover(oldFollower, f.to.p.n.legacy && next > r.log.flushed)
 	if w.limits.has(&corruption) && !w.faultsOff && w.chance(200) { // a bit flips after the verification, in memory or on the wire
 		out[valueByte] ^= 1
 	}

@@ -105,8 +105,8 @@ func (w *world) heal() {
 	w.reopenDamaged()
 	for _, n := range w.nodes {
 		n.slow, n.journal.fail, n.full, n.keepDown = 0, 0, false, false
-		if n.p != nil && (n.p.shuttingDown || n.diskFailed || n.legacy) {
-			n.p.stop("shutdown, disk failure or upgrade in progress")
+		if n.p != nil && (n.p.shuttingDown || n.diskFailed) {
+			n.p.stop("shutdown or disk failure in progress")
 		}
 		if n.p == nil {
 			n.start()

@@ -66,7 +66,7 @@ func (p *process) startVerifier() {
 
 // followImage passes the applied metadata to the verifier.
 func (p *process) followImage() {
-	if p.verifier != nil && p.verifier.Follow(p.monotonic(), p.store.Image()) {
+	if p.verifier.Follow(p.monotonic(), p.store.Image()) {
 		p.claimRuns()
 	}
 }
@@ -175,7 +175,7 @@ func (p *process) finishRun(run *verify.Run, r *replica) {
 	}
 	for _, id := range f.Compared {
 		p.callBroker(id, func(to *process) any {
-			if to.verifier != nil && to != p {
+			if to != p {
 				to.verifier.Learn(*f.Difference)
 			}
 			return nil
@@ -202,7 +202,7 @@ func (p *process) reportVerified() {
 func (t *oracle) checkVerified(i *meta.Image, was, at meta.Replicas) {
 	completed := len(was.Removing) > 0 && len(at.Removing) == 0 && !slices.Contains(at.Brokers, was.Removing[0]) &&
 		!slices.Contains(was.Adding, was.Removing[0])
-	if !completed || t.w.limits.has(&oldReleases) {
+	if !completed {
 		return
 	}
 	for _, b := range at.Brokers {

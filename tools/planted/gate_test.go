@@ -33,7 +33,6 @@ var gate = []plan{
 		{"a log with records counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Open &&"}}},
 		{"a log that does not open counts as empty", []edit{{reconcileGate, "f.Open && f.Start == f.End &&", "f.Start == f.End &&"}}},
 		{"a repaired log is removed", []edit{{reconcileGate, "Corrupt && f.Corrupt", "Corrupt"}}},
-		{"an initial sync ends with any leader", []edit{{reconcileGate, " && f.OldLeader", ""}}},
 	}},
 	{unit("broker/internal/replicas/topics/reconcile", "TestVerdicts"), []bug{
 		{"a verdict outlasts its leader", []edit{{verdicts, "v.Leader == at.Leader && ", ""}}},

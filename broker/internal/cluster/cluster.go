@@ -47,7 +47,7 @@ type Options struct {
 
 	// Repair handles the calls of other brokers that repair a replica.
 	Repair func(ctx context.Context, call int8, body []byte) ([]byte, error)
-	// Verify handles the calls of other brokers that compare replicas. With it, the broker must verify its reassignments.
+	// Verify handles the calls of other brokers that compare replicas. Without it, no reassignment removes a replica.
 	Verify func(ctx context.Context, call int8, body []byte) ([]byte, error)
 
 	// Disk handles rpc.CallDisk, and Audit records an action of the autopilot. Policy.Autopilot needs both.
@@ -116,7 +116,7 @@ func New(o Options) *Cluster {
 	c.Detector = peers.NewDetector(c.Peers, func(id int32) { c.Controller.Exited(id) })
 	c.Lifecycle = lifecycle.New(lifecycle.Options{
 		Peers: c.Peers, Store: o.Store, Policy: o.Policy, Partitions: o.Partitions, Rack: o.Rack, Endpoints: o.Endpoints,
-		Cordoned: o.Cordoned, Verifies: o.Verify != nil, LossyStart: o.LossyStart,
+		Cordoned: o.Cordoned, LossyStart: o.LossyStart,
 		Listener: o.Listener, Servers: o.Servers, Election: o.Election, Session: o.Session, Flushing: o.Flushing,
 		Health: o.Health, Capacity: o.Capacity, OnIsolated: o.OnIsolated, Expiry: o.Expiry, Logger: o.Logger,
 		OnConflict: o.OnConflict, Flushes: o.Flushes,
@@ -131,8 +131,12 @@ func New(o Options) *Cluster {
 
 // Open bootstraps, joins or rejoins the cluster, and registers this broker. It waits for the other brokers as long as it
 // must, and returns when the local metadata holds the registration. Errors: the context's, lifecycle.ErrOtherCluster,
-// peers.ErrCopied, quorum.ErrLostEntries, quorum.ErrDiverged, a rejected registration, the disk's.
+// meta.ErrOldRelease, peers.ErrCopied, quorum.ErrLostEntries, quorum.ErrDiverged, a rejected registration, the disk's.
 func (c *Cluster) Open(ctx context.Context) error {
+	// The stored metadata may already show that this broker must not take part in the quorum.
+	if err := c.Lifecycle.CheckReleases(ctx); err != nil {
+		return err
+	}
 	q, err := c.openQuorum(ctx)
 	if err != nil {
 		return err
@@ -152,6 +156,9 @@ func (c *Cluster) Open(ctx context.Context) error {
 		return cause // its advice needs no context
 	}
 	if err != nil {
+		return err
+	}
+	if err := c.Lifecycle.CheckReleases(ctx); err != nil {
 		return err
 	}
 	c.Lifecycle.CheckClock(ctx)

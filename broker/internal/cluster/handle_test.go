@@ -30,8 +30,8 @@ func FuzzAnswer(f *testing.F) {
 	for call, body := range map[int8][]byte{
 		rpc.CallRaft:  rpc.EncodeRaft(1, 2, "h:1", []byte("x")),
 		rpc.CallGreet: rpc.Encode(rpc.Greeting{Node: 2, Address: "h:1"}),
-		rpc.CallRegister: rpc.Encode(rpc.Broker{ID: 3, Directory: meta.UUID{1}, Life: meta.UUID{2}, Peers: "P",
-			Endpoints: []rpc.Endpoint{{Listener: "P", Host: "h", Port: 1}}}),
+		rpc.CallRegister: rpc.Encode(rpc.FromBroker(meta.Broker{ID: 3, Directory: meta.UUID{1}, Incarnation: meta.UUID{2},
+			PeerListener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}}, Features: meta.SupportedFeatures()})),
 		rpc.CallState:       rpc.Encode(rpc.BrokerState{Node: 2, Ready: true, Unreachable: []int32{1, 7}}),
 		rpc.CallAlterISR:    rpc.Encode(rpc.AlterISR{Node: 1, All: []rpc.Proposal{{Topic: at[0].Topic, ISR: []int32{1}}}}),
 		rpc.CallForward:     rpc.EncodeForward(rpc.Caller{Principal: "User:a"}, []byte("x")),

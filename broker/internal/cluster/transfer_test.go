@@ -94,7 +94,8 @@ func newController(t testing.TB, l lifecycle.Partitions, tune ...func(*Options))
 		return append(meta.NewTopic(topic, "t", nil,
 			meta.Placement{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 1}}),
 			meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Incarnation: c.Peers.Incarnation}),
-			meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Incarnation: meta.NewUUID()})), nil
+			meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Incarnation: meta.NewUUID(),
+				Features: meta.SupportedFeatures()})), nil
 	}); err != nil {
 		t.Fatal(err)
 	}

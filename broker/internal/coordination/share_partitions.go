@@ -13,10 +13,9 @@ import (
 
 // OpenShares prepares to serve share consumers from the partitions that this broker leads.
 func (c *Coordinators) OpenShares(deadLetters share.DeadLetterSink) {
-	settings := &shareSettingsCache{topics: c.Topics, standalone: c.leaders.Standalone}
+	settings := &shareSettingsCache{topics: c.Topics}
 	c.Shares = share.New(share.Options{Store: c.shareState, Settings: settings.of, DeadLetters: deadLetters, Tier: c.Tier,
-		MaxSessions: c.Config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded,
-		Backlogs: settings.backlogs, Clock: c.Clock, ClockLead: c.ClockLead, Logger: c.Logger})
+		MaxSessions: c.Config.Int("group.share.max.share.sessions"), Lease: c.waits.lease, Succeeded: c.succeeded, Clock: c.Clock, ClockLead: c.ClockLead, Logger: c.Logger})
 }
 
 // succeeded implements share.Options.Succeeded. It asks all brokers, because a reassignment may have removed an earlier
@@ -34,28 +33,23 @@ func (c *Coordinators) succeeded() <-chan struct{} {
 
 // shareSettingsCache parses a share group's settings once for each version of the metadata.
 type shareSettingsCache struct {
-	topics     *topics.Manager
-	standalone bool
-	latest     atomic.Pointer[parsedShareSettings]
+	topics *topics.Manager
+	latest atomic.Pointer[parsedShareSettings]
 }
 
 type parsedShareSettings struct {
-	image    *meta.Image
-	backlogs bool     // all brokers have meta.ShareBacklogs
-	byGroup  sync.Map // of *config.Share; the groups without settings of their own share the key ""
+	image   *meta.Image
+	byGroup sync.Map // of *config.Share; the groups without settings of their own share the key ""
 }
 
 func (c *shareSettingsCache) current() *parsedShareSettings {
 	image, parsed := c.topics.Store().Image(), c.latest.Load()
 	if parsed == nil || parsed.image != image {
-		parsed = &parsedShareSettings{image: image, backlogs: allReadBacklogs(image)}
+		parsed = &parsedShareSettings{image: image}
 		c.latest.Store(parsed)
 	}
 	return parsed
 }
-
-// backlogs implements share.Options.Backlogs.
-func (c *shareSettingsCache) backlogs() bool { return c.standalone || c.current().backlogs }
 
 func (c *shareSettingsCache) of(group string) *config.Share {
 	parsed := c.current()

@@ -80,14 +80,13 @@ func (p *shareProber) round(ctx context.Context) {
 	}
 }
 
-// ask returns the statuses of the first probes. The others stay unknown: the leader has failed, or is of an earlier
-// release.
+// ask returns the statuses of the first probes. The others stay unknown: the leader has failed.
 func (p *shareProber) ask(ctx context.Context, leader int32, all []state.Probe) (out []state.Status) {
 	if leader == p.leaders.Node {
 		return p.answerProbes(ctx, all)
 	}
 	broker := p.Topics.Store().Image().Registered[leader]
-	if !answersProbes(broker) {
+	if broker == nil {
 		return nil
 	}
 	for some := range slices.Chunk(all, probesPerCall) {

@@ -196,9 +196,6 @@ func (r *Registry) call(ctx context.Context, at *routed, once bool, call int8, r
 	if leader == nil {
 		return errNoLeader
 	}
-	if err := checkServes(leader); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(at.ctx, cancel)()

@@ -80,9 +80,6 @@ func (r *Registry) createTopic(ctx context.Context, w rpc.SchemaWrite) (rpc.Sche
 	case err != nil || len(c.records) == 0:
 		return c.result, err
 	}
-	if err := checkUpgraded(r.o.Topics.Store().Image()); err != nil {
-		return rpc.SchemaResult{}, err
-	}
 	if _, err := r.o.Topics.EnsureSchemas(ctx); err != nil {
 		return rpc.SchemaResult{}, fmt.Errorf("cannot create _schemas: %v", err) // whatever the outcome, nothing was written
 	}

@@ -69,7 +69,7 @@ func (m *Manager) trySchemas(ctx context.Context, id meta.UUID, end *batch.Offse
 	ctx, cancel := context.WithTimeout(ctx, m.schemasInterval())
 	defer cancel()
 	switch start, stable, err := m.o.Topics.LeaderOffsets(ctx, id, 0); {
-	case errors.Is(err, errors.ErrUnsupported) || err == nil && start >= stable: // during an upgrade, the leader may not tell
+	case err == nil && start >= stable:
 		return nil
 	case err == nil && (*end == batch.NoOffset || stable < *end):
 		*end = stable

@@ -3,9 +3,7 @@ package mirror
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -15,10 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/cluster/transport"
-	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
-	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
@@ -118,92 +112,26 @@ func (c olderRelease) Write(request []byte) (int, error) {
 	return c.Conn.Write(request)
 }
 
-// A target's broker that could confuse producer IDs makes the mirror unready, stops a cutover, and fails a forced one, which
-// still opens the topics.
-func TestTargetOfAnOlderRelease(t *testing.T) {
-	testenv.Slow(t)
+func TestTargetOfAnOlderReleaseIsRefused(t *testing.T) {
 	t.Parallel()
-	const row = "broker producer-ids/"
-	for name, finish := range map[string]func(a, b *site) ([]admin.Result, error){
-		"forced":            func(a, b *site) ([]admin.Result, error) { return b.force(a) },
-		"forced, no source": func(a, b *site) ([]admin.Result, error) { return b.force(lost(a.t)) },
-		"upgraded since": func(a, b *site) ([]admin.Result, error) {
-			return newSite(b.t, b.addrs...).force(lost(a.t))
-		},
-		"waived": func(a, b *site) ([]admin.Result, error) {
-			return b.Cutover(b.ctx, a.Client, admin.MirrorOptions{Waive: []string{"broker:producer-ids/*"}})
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a, b := startSite(t), startSite(t)
-			older, err := admin.Connect(admin.Options{Brokers: b.addrs, Dial: func(ctx context.Context) (net.Conn, error) {
-				conn, err := new(net.Dialer).DialContext(ctx, "tcp", b.addrs[0])
-				return olderRelease{conn}, err
-			}})
-			b.must(err)
-			defer older.Close()
-			b.Client = older
-			a.create(nil, "t")
-			a.write("t", "one")
-			b.catchUp(a)
-			status, stop := b.follow(a)
-			testenv.Eventually(t, "the status names the broker", func() bool { return strings.Contains(fmt.Sprint(status().Differences), row) })
-			stop()
-			if opened, err := b.Cutover(b.ctx, a.Client, standbyOptions); len(opened) > 0 || !strings.Contains(fmt.Sprint(err), row) {
-				t.Fatalf("cut over %v: %v", opened, err)
-			}
-			opened, err := finish(a, b)
-			if name == "waived" || name == "upgraded since" {
-				b.must(err)
-			} else if !errors.Is(err, admin.ErrMirrorDiffers) || strings.Count(err.Error(), row) != 1 {
-				t.Errorf("want the broker named once: %v", err)
-			}
-			if len(opened) != 1 {
-				t.Errorf("cut over %v", opened)
-			}
-		})
-	}
-}
-
-// The metadata has the capabilities of a broker that is down, and only that broker is named.
-func TestTargetHasAnOlderBrokerThatIsDown(t *testing.T) {
-	t.Parallel()
-	c := harness.StartCluster(t)
-	a, b := startSite(t), newSite(t, c.Brokers[0].Endpoint)
+	a, b := startSite(t), startSite(t)
 	a.create(nil, "t")
 	a.write("t", "one")
 	b.catchUp(a)
 
-	older := rpc.Broker{ID: 4, Directory: meta.UUID{1}, Life: meta.UUID{2}, Peers: "BROKERS", Features: map[string]rpc.Range{}}
-	for i, port := range freeport.Find(t, 2) {
-		older.Endpoints = append(older.Endpoints, rpc.Endpoint{Listener: []string{"BROKERS", "PLAINTEXT"}[i], Host: "127.0.0.1", Port: uint16(port)})
-	}
-	for _, f := range meta.Features {
-		older.Features[f.Name] = rpc.Range{Min: f.Min, Max: f.Max}
-	}
-	m, err := b.adm.Metadata(b.ctx)
+	older, err := admin.Connect(admin.Options{Brokers: b.addrs, Dial: func(ctx context.Context) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", b.addrs[0])
+		return olderRelease{conn}, err
+	}})
 	b.must(err)
-	cluster, err := base64.RawURLEncoding.DecodeString(m.Cluster)
-	b.must(err)
-	pool := transport.Pool{Dialer: &transport.Dialer{Timeout: harness.Timeout}}
-	defer pool.Close()
-	testenv.Eventually(t, "the controller registers the broker", func() bool {
-		controller := transport.Target{Address: c.Members[harness.AwaitController(t, c.Client())-1].Peer}
-		_, err := pool.Call(b.ctx, controller, &wire.PeerRequest{ClusterID: wire.UUID(cluster), Call: rpc.CallRegister, Body: rpc.Encode(older)})
-		return err == nil
-	})
-	for _, member := range c.Brokers {
-		conn := harness.Dial(t, member.Endpoint)
-		testenv.Eventually(t, "each broker has the registration", func() bool {
-			var resp wire.DescribeClusterResponse
-			conn.Call(2, &wire.DescribeClusterRequest{EndpointType: wire.EndpointBrokers, IncludeFencedBrokers: true}, &resp)
-			return len(resp.Brokers) == 4
-		})
-	}
-
-	opened, err := b.Cutover(b.ctx, a.Client, standbyOptions)
-	if text := fmt.Sprint(err); len(opened) > 0 || !strings.Contains(text, "broker producer-ids/4") || strings.Count(text, "broker producer-ids/") != 1 {
-		t.Fatalf("cut over %v: %v", opened, err)
+	defer older.Close()
+	b.Client = older
+	for name, cutOver := range map[string]func() ([]admin.Result, error){
+		"cutover":        func() ([]admin.Result, error) { return b.Cutover(b.ctx, a.Client, standbyOptions) },
+		"forced cutover": func() ([]admin.Result, error) { return b.force(lost(t)) },
+	} {
+		if opened, err := cutOver(); len(opened) > 0 || !strings.Contains(fmt.Sprint(err), "upgrade it through 0.9") {
+			t.Errorf("a %s opens %v, and returns %v", name, opened, err)
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,20 +17,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/testsupport/freeport"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/internal/release"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// firstClustered is the first release that runs as a cluster. It has no schema registry.
-const firstClustered = "0.2"
-
-// binaryVariable returns the environment variable that may name a release's streambus binary, such as TEST_BINARY_0_7.
+// binaryVariable returns the environment variable that may name a release's streambus binary, such as TEST_BINARY_0_9.
 func binaryVariable(version string) string {
 	return "TEST_BINARY_" + strings.ReplaceAll(version, ".", "_")
 }
@@ -64,12 +58,7 @@ func releasedProgram(t *testing.T, version string) string {
 // partition that the others follow, takes admin requests and coordinates a transaction. The first mixed state has an old
 // controller, the second a new one.
 func TestMixedVersions(t *testing.T) {
-	for _, version := range []string{firstClustered, "0.4", "0.5", "0.6", "0.7", lastRelease()} {
-		t.Run(version, func(t *testing.T) { upgradeUnderLoad(t, releasedProgram(t, version), testenv.Program(t, "streambus")) })
-	}
-}
-
-func upgradeUnderLoad(t *testing.T, old, current string) {
+	old, current := releasedProgram(t, lastRelease()), testenv.Program(t, "streambus")
 	c := startMixed(t, old)
 	if _, err := c.admin.CreateTopics(c.ctx, 3, 3, nil, "load", "transactions"); err != nil {
 		t.Fatal(err)
@@ -91,37 +80,6 @@ func upgradeUnderLoad(t *testing.T, old, current string) {
 	}
 	load.verify(c)
 	c.verifyTransactions()
-}
-
-// The schema registry refuses writes until every broker can protect its topic. A broker without the registry still
-// starts and replicates once the registry and validation are in use.
-func TestMixedVersionsSchemas(t *testing.T) {
-	old, current := releasedProgram(t, firstClustered), testenv.Program(t, "streambus")
-	c := startMixed(t, old)
-	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, nil, "load"); err != nil { // restart waits for its ISR
-		t.Fatal(err)
-	}
-	stop := func(p *harness.Process) { p.Signal(os.Interrupt); p.WaitExit() }
-	registry, sets := harness.RegistryClient{T: t, URL: fmt.Sprint("http://127.0.0.1:", freeport.Find(t, 1)[0])}, c.Settings
-	c.Settings = append(slices.Clone(sets), "web.listeners="+registry.URL)
-	c.restart(0, current, stop)
-	c.Settings = sets
-	registry.Want("GET /subjects", "", 0, "=[]")
-	registry.Want("POST /subjects/t-value/versions", harness.AvroBody("R"), 42205, "brokers [2 3]")
-	validate := map[string]*string{"confluent.value.schema.validation": new("true")}
-	if made, _ := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); !errors.Is(made.Err, kerr.InvalidConfig) { // by either release
-		t.Errorf("validation in a mixed cluster: %+v", made)
-	}
-	c.restart(1, current, stop)
-	c.Settings = append(slices.Clone(sets), "write.once.min.bytes=-1") // keeps the data directory readable for the old release
-	c.restart(2, current, stop)
-	c.Settings = sets
-	registry.Want("POST /subjects/t-value/versions", harness.AvroBody("R"), 0)
-	if _, err := c.admin.CreateTopic(c.ctx, 1, 3, validate, "t"); err != nil {
-		t.Fatal(err)
-	}
-	c.restart(2, old, stop)
-	registry.Want("GET /schemas/ids/1", "", 0)
 }
 
 // mixedCluster is three broker processes, each of its own program.

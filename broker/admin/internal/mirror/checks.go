@@ -98,8 +98,6 @@ var checkTable = []checkRow{
 		severities{fails, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkBrokers},
 	{"broker", "A transactional ID has the same producer ID on both clusters",
 		severities{notes, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkTransactions},
-	{"broker", "A broker of the target must be upgraded first",
-		severities{notes, fails, fails, fails, fails, fails, skips, skips}, needsMirror, (*inspection).checkProducerIDs},
 	{"access", "The target allows more or less than the source, or lacks a user, a group or a role",
 		severities{fails, fails, fails, fails, fails, skips, skips, skips}, needsBoth, (*inspection).checkAccess},
 	{"access", "Selected topics are hidden from the mirror",

@@ -5,10 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/streambus/streambus/broker/admin/internal/kafka"
-	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // firstUniqueProducerID is where the producer IDs begin that no two clusters share (meta.Ambiguous).
@@ -55,57 +52,4 @@ func compareTransactions(source, target listing) (checks []Check) {
 		}
 	}
 	return checks
-}
-
-// checkProducerIDs returns a row for each broker that could take a producer of another cluster for one of its
-// own. The IDs that a broker assigns do not show that, because they come from the controller.
-func (in *inspection) checkProducerIDs(ctx context.Context) (checks []Check) {
-	outdated, err := in.target.outdatedBrokers(ctx)
-	if err != nil {
-		return []Check{unknown("broker", "producer-ids/unknown", err)}
-	}
-	for _, id := range outdated {
-		checks = append(checks, newCheck("broker", fmt.Sprint("producer-ids/", id), "", "outdated", Differs,
-			"this broker of the target may take a running producer of the source for one of its own, and drop records that it "+
-				"acknowledges; upgrade and start it, or restart every producer before it moves and pass --waive 'broker:producer-ids/*'"))
-	}
-	return checks
-}
-
-// outdatedBrokers returns the registered brokers, running or not, that lack wire.TagChecksRetries. An outdated broker reports
-// that for all of them, so its response counts only if no upgraded one responds.
-func (c *Cluster) outdatedBrokers(ctx context.Context) (outdated []int32, err error) {
-	m, err := c.metadata(ctx, probeName)
-	if err != nil {
-		return nil, err
-	}
-	failure := kafka.ErrOmitted
-	for _, id := range m.brokers {
-		req := kmsg.NewPtrDescribeClusterRequest()
-		req.IncludeFencedBrokers = true
-		req.UnknownTags.Set(wire.TagChecksRetries, nil)
-		resp, err := req.RequestWith(ctx, c.broker(id))
-		if err == nil {
-			err = kafka.Error(resp.ErrorCode, resp.ErrorMessage)
-		}
-		if err != nil {
-			failure = err
-			continue
-		}
-		outdated = nil
-		for _, b := range resp.Brokers {
-			upgraded := false
-			b.UnknownTags.Each(func(tag uint32, _ []byte) { upgraded = upgraded || tag == wire.TagChecksRetries })
-			if !upgraded {
-				outdated = append(outdated, b.NodeID)
-			}
-		}
-		if len(outdated) < len(resp.Brokers) {
-			return outdated, nil
-		}
-	}
-	if len(outdated) == 0 {
-		return nil, c.wrap(failure, "describe the brokers", "DESCRIBE on the cluster")
-	}
-	return outdated, nil
 }

@@ -136,39 +136,14 @@ func (c *Cluster) replicasFor(ctx context.Context, brokers int, probe string) fu
 
 // createMirrorTopics is createTopics for mirror topics.
 func (c *Cluster) createMirrorTopics(ctx context.Context, partitions map[string]int, replicas int, set map[string]string) map[string]error {
-	with := func(key string) map[string]string {
-		all := map[string]string{key: "true"}
-		maps.Copy(all, set)
-		return all
-	}
-	failures := c.createTopics(ctx, partitions, replicas, with(defaultPrefix+mirrorEnable))
-	again := map[string]int{}
-	for name, err := range failures {
-		if errors.Is(err, kerr.InvalidConfig) { // the release has no topic defaults
-			again[name] = partitions[name]
-			delete(failures, name)
-		}
-	}
-	maps.Copy(failures, c.createTopics(ctx, again, replicas, with(mirrorEnable)))
-	return failures
+	all := map[string]string{defaultPrefix + mirrorEnable: "true"}
+	maps.Copy(all, set)
+	return c.createTopics(ctx, partitions, replicas, all)
 }
 
-// keepsDefaults returns false if the cluster refuses topic defaults, because a broker's release has none. It asks about
-// an existing topic, and changes nothing.
-func (c *Cluster) keepsDefaults(ctx context.Context, topic string) bool {
-	probe := settingsPlan{set: map[string]string{defaultPrefix + "preallocate": "false"}}
-	return !errors.Is(c.alterSettings(ctx, map[string]settingsPlan{topic: probe}, true)[topic], kerr.InvalidConfig)
-}
-
-// alterState is alterSettings for plans from withState. It retries transient failures. On a cluster without topic defaults
-// it sets overrides.
+// alterState is alterSettings for plans from withState. It retries transient failures.
 func (c *Cluster) alterState(ctx context.Context, plans map[string]settingsPlan, validateOnly bool) (failures map[string]error) {
 	plans = maps.Clone(plans)
-	if names := slices.Sorted(maps.Keys(plans)); len(names) > 0 && !c.keepsDefaults(ctx, names[0]) {
-		for name, p := range plans {
-			plans[name] = p.asOverrides(nil)
-		}
-	}
 	_ = retry(ctx, c.Timeout, func() error {
 		failures = c.alterSettings(ctx, plans, validateOnly)
 		maps.DeleteFunc(plans, func(name string, _ settingsPlan) bool { return failures[name] == nil })
@@ -273,9 +248,6 @@ func (c *Cluster) deleteUnchanged(ctx context.Context, name string, was *side) e
 		return nil
 	case errors.Is(err, kerr.PolicyViolation):
 		return cutOverError(name)
-	case errors.Is(err, kerr.InvalidRequest):
-		return permanentf("%s: a broker's release cannot exclude a cutover during the deletion of topic %[2]s; upgrade it, or check "+
-			"that nobody cuts the topic over and run `streambus topic delete %[2]s`", c.Name, name)
 	}
 	return c.wrap(err, "delete topic "+name, "DELETE on topic "+name)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire/client"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -148,43 +147,17 @@ func (c *Cluster) awaitMarkers(ctx context.Context, matters func(kadm.DescribedT
 }
 
 // endOrphans returns once topics that are cut over have no orphans, for which read_committed consumers would wait
-// forever. Their leaders abort them, except in releases without topic defaults.
+// forever. Their leaders abort them.
 func (c *Cluster) endOrphans(ctx context.Context, topics []string) error {
 	err := retry(ctx, c.Timeout, func() error {
 		open, err := c.orphans(ctx, topics)
 		if len(open) == 0 {
 			return err
 		}
-		if c.keepsDefaults(ctx, open[0].topic) {
-			return fmt.Errorf("%s: the leader of %s has not aborted an open transaction yet", c.Name, open[0].partitionID)
-		}
-		for _, o := range open {
-			err = cmp.Or(c.abort(ctx, o), err)
-		}
-		return err
+		return fmt.Errorf("%s: the leader of %s has not aborted an open transaction yet", c.Name, open[0].partitionID)
 	})
 	if err != nil {
 		return fmt.Errorf("%w; run the cutover again to finish it", err)
 	}
 	return nil
-}
-
-// abort must not precede the cutover: its marker would take an offset that the source may yet use.
-func (c *Cluster) abort(ctx context.Context, o transaction) error {
-	req := kmsg.NewPtrWriteTxnMarkersRequest()
-	req.Markers = []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID: o.producer.ProducerID, ProducerEpoch: int16(o.producer.ProducerEpoch), CoordinatorEpoch: max(o.producer.CoordinatorEpoch, 0),
-		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: o.topic, Partitions: []int32{o.index}}},
-	}}
-	resp, err := req.RequestWith(ctx, c.broker(o.leader))
-	if err == nil {
-		for _, marker := range resp.Markers {
-			for _, t := range marker.Topics {
-				for _, p := range t.Partitions {
-					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-				}
-			}
-		}
-	}
-	return c.wrap(err, "abort an open transaction in "+o.topic, "ALTER on the cluster")
 }

@@ -252,8 +252,8 @@ func compareOverrides(t *topic) (checks []Check) {
 	for _, key := range []string{"cleanup.policy", "retention.bytes", "retention.ms"} {
 		if want, ok := t.source.settings[key]; ok && !want.override && t.target.settings[key].override {
 			checks = append(checks, newCheck("override", t.name+"/"+key, "inherited", t.target.settings[key].value, Differs,
-				"a topic manager would delete this override, and retention might then delete records; upgrade the target, so that "+
-					"`streambus mirror` can make it a topic default, or declare it and waive this check"))
+				"a topic manager would delete this override, and retention might then delete records; "+
+					"let `streambus mirror` make it a topic default, or declare it and waive this check"))
 		}
 	}
 	return checks

@@ -120,7 +120,7 @@ func (m *mirror) finish(ctx context.Context, s *snapshot, names []string) error 
 func (in *inspection) checkOpening(ctx context.Context) []Check {
 	plans := map[string]settingsPlan{}
 	for _, t := range in.s.openable() {
-		plans[t.name], _ = in.openingPlan(ctx, t, true)
+		plans[t.name], _ = in.openingPlan(t, true)
 	}
 	return refusals("mirror/open/", in.target.alterState(ctx, plans, true))
 }
@@ -134,9 +134,9 @@ func refusals(prefix string, failures map[string]error) (checks []Check) {
 }
 
 // openingPlan returns the plan that opens a topic, and whether the built-in schema registry adopts it.
-func (m *mirror) openingPlan(ctx context.Context, t *topic, schemasVerified bool) (p settingsPlan, adopts bool) {
+func (m *mirror) openingPlan(t *topic, schemasVerified bool) (p settingsPlan, adopts bool) {
 	p = t.withoutRetention(mirrorPlan(false))
-	if t.name != schemasTopic || !m.target.keepsDefaults(ctx, t.name) { // an older release skips no IDs
+	if t.name != schemasTopic {
 		return p, false
 	}
 	if schemasVerified { // the broker counts a takeover unless the request has the count
@@ -183,7 +183,7 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 		r.SourceCluster = cmp.Or(t.sourceCluster, r.SourceCluster)
 		r.CutoverEnds, r.Unfinished, r.Deleted, r.Retention = endsOf(t.target), !m.Force, deletion{}, nil
 		names, records = append(names, t.name), append(records, entry{topicKey(t.name), r})
-		plan, adopts := m.openingPlan(ctx, t, schemasVerified)
+		plan, adopts := m.openingPlan(t, schemasVerified)
 		plans[t.name], o.adopted = plan, o.adopted || adopts
 	}
 	if err := m.intend(ctx, kindOpening, topics, m.mayOpen); err != nil {

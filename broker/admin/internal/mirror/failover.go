@@ -36,6 +36,9 @@ type failover struct {
 // and was current at a known time.
 func (m *mirror) failOver(ctx context.Context) ([]string, error) {
 	f := &failover{mirror: m, lastSeen: map[partitionID]*side{}}
+	if err := retry(ctx, m.target.Timeout, func() error { return m.checkTargetRelease(ctx) }); err != nil {
+		return nil, fmt.Errorf("no topic was cut over: %w", err)
+	}
 	if err := f.catchUp(ctx); err != nil {
 		return nil, fmt.Errorf("no topic was cut over: %w", err)
 	}

@@ -61,7 +61,7 @@ func (m *mirror) liftFence(ctx context.Context, s *snapshot) error {
 	plans := map[string]settingsPlan{}
 	for _, t := range s.topics {
 		if t.source != nil && t.handover != "" && t.handover == t.source.id.String() {
-			plans[t.name], _ = former.openingPlan(ctx, &topic{name: t.name, target: t.source}, true)
+			plans[t.name], _ = former.openingPlan(&topic{name: t.name, target: t.source}, true)
 			entries = append(entries, entry{key: handoverKey(t.targetCluster, t.name)})
 		}
 	}

@@ -173,7 +173,6 @@ func (m *mirror) retainStreams(s *snapshot) {
 func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 	var entries []entry
 	plans := map[string]settingsPlan{}
-	var keepsDefaults *bool // asked when it first matters
 	for _, t := range s.with(actionFollow) {
 		r := m.recordOf(t, s.sourceCluster)
 		if t.record == nil && r.Inherited {
@@ -187,12 +186,6 @@ func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
 			p := planSettings(t.source.settings, t.target.settings, r.Overrides)
 			for key, was := range t.removedRetention() {
 				p.set[defaultPrefix+key] = was
-			}
-			if p.setsDefaults() && keepsDefaults == nil {
-				keepsDefaults = new(m.target.keepsDefaults(ctx, t.name))
-			}
-			if p.setsDefaults() && !*keepsDefaults {
-				p = p.asOverrides(t.target.settings)
 			}
 			r.Registry = t.name == schemasTopic && t.source.settings[registryManaged].value == "true"
 			maps.DeleteFunc(p.set, func(key, value string) bool { return m.refused[key+"="+value] })

@@ -58,6 +58,7 @@ type mirror struct {
 	source, target *Cluster
 	purpose        purpose
 	writer         string // identifies this process in claims
+	targetChecked  bool   // see checkTargetRelease
 
 	store    *store
 	streams  *replicator

@@ -154,24 +154,6 @@ func (p settingsPlan) changes(key string) bool {
 	return sets || setsDefault || slices.Contains(p.unset, key)
 }
 
-func (p settingsPlan) setsDefaults() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(p.set)), func(key string) bool { return strings.HasPrefix(key, defaultPrefix) })
-}
-
-// asOverrides rewrites a plan for a target whose release has no topic defaults.
-func (p settingsPlan) asOverrides(target settings) settingsPlan {
-	set := map[string]string{}
-	p.unset = slices.DeleteFunc(slices.Clone(p.unset), func(key string) bool { _, ok := p.set[defaultPrefix+key]; return ok })
-	for key, value := range p.set {
-		name, isDefault := strings.CutPrefix(key, defaultPrefix)
-		if have, known := target[name]; !isDefault || !known || !sameValue(have.value, value) {
-			set[name] = value
-		}
-	}
-	p.set = set
-	return p
-}
-
 // planSettings copies the source's overrides. An inherited value becomes a topic default only if clients would otherwise
 // see a difference, so inherited durability and tuning settings stay the target's. Of the target's other overrides it
 // removes only those that an earlier plan owned.

@@ -13,13 +13,6 @@ func TestPlanSettingsKeepsInheritedValuesInDefaults(t *testing.T) {
 	if got, want := fmt.Sprint(p.set, p.unset), "map[default.retention.bytes:-1 default.retention.ms:-1 segment.ms:5] [retention.bytes]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	p = p.asOverrides(target)
-	if got, want := fmt.Sprint(p.set, p.unset), "map[retention.ms:-1 segment.ms:5] []"; got != want {
-		t.Errorf("for an old target: got %s, want %s", got, want)
-	}
-	if p = mirrorPlan(false).asOverrides(nil); fmt.Sprint(p.set, p.unset) != "map[mirror.enable:false] []" {
-		t.Errorf("the cutover of an old target: %v", p)
-	}
 	source[registryTakeovers] = setting{value: "4"}
 	if got := planSettings(source, target, nil).set[defaultPrefix+registryTakeovers]; got != "4" {
 		t.Errorf("the target counts %q takeovers", got)

@@ -108,6 +108,9 @@ func (m *mirror) listTopics(ctx context.Context) (source, target metadata, err e
 	if err != nil {
 		return source, target, err
 	}
+	if err := m.checkTargetRelease(ctx); err != nil {
+		return source, target, err
+	}
 	return source, target, m.store.refresh(ctx)
 }
 

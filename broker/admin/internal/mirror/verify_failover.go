@@ -90,7 +90,7 @@ func (in *inspection) checkRecorded(ctx context.Context) []Check {
 	checks := []Check{newCheck("cluster", in.s.sourceCluster, "?", "", Note, "nothing is verified: "+cause)}
 	recorded, _ := in.store.differencesOf(in.forced.sources)
 	for _, c := range recorded {
-		// The brokers may have been upgraded since, so checkProducerIDs asks them again.
+		// The mirror of release 0.9 records outdated brokers, and checkTargetRelease has found none now.
 		outdated := c.Kind == "broker" && strings.HasPrefix(c.Name, "producer-ids/")
 		if name, ok := c.topic(); !outdated && (!ok || in.selection.admits(name)) {
 			checks = append(checks, c)

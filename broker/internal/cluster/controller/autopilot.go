@@ -115,8 +115,7 @@ func (c *Controller) exchangeClocks(ctx context.Context, h rpc.Handover) map[int
 	return askLive(ctx, c, rpc.CallHandover, h, func() rpc.Handover { return c.Handover(h) })
 }
 
-// askDisks returns the reports of the live brokers that respond in time. A broker of an older release has an empty one,
-// which sets no limit: it is needed only to balance a restored cluster, and to say what the autopilot would do.
+// askDisks returns the reports of the live brokers that respond in time.
 func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int32]decisions.Disk {
 	all := map[int32]decisions.Disk{}
 	for id, d := range askLive(ctx, c, rpc.CallDisk, query, func() rpc.Disk { return c.o.Disk(query) }) {
@@ -125,8 +124,7 @@ func (c *Controller) askDisks(ctx context.Context, query rpc.DiskQuery) map[int3
 	return all
 }
 
-// askLive makes a call to all live brokers, and returns the responses that arrive in time. own responds for this broker, and
-// the zero value for one whose release lacks the autopilot.
+// askLive makes a call to all live brokers, and returns the responses that arrive in time. own responds for this broker.
 func askLive[T any, P interface {
 	*T
 	rpc.Message
@@ -144,10 +142,8 @@ func askLive[T any, P interface {
 			var response T
 			if id == c.peers.Node {
 				response = own()
-			} else if decisions.KnowsAutopilot(b) {
-				if body, err := c.peers.Call(ctx, b, call, request); err != nil || rpc.Decode(body, P(&response)) != nil {
-					return
-				}
+			} else if body, err := c.peers.Call(ctx, b, call, request); err != nil || rpc.Decode(body, P(&response)) != nil {
+				return
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -55,7 +55,7 @@ func (c *Controller) stillRuns(ctx context.Context, b *meta.Broker) bool {
 	for {
 		g, err := c.peers.Greet(ctx, c.peers.Target(transport.MemberOf(b.Directory)))
 		if err == nil {
-			return mayBeIncarnation(g.Incarnation, b)
+			return g.Incarnation == b.Incarnation
 		}
 		if errors.Is(err, transport.ErrRefused) || errors.Is(err, transport.ErrWrongBroker) || sleep.For(ctx, peers.RetryBackoff) != nil {
 			return false

@@ -113,6 +113,7 @@ var errorCodes = []struct {
 	{decisions.ErrDuplicateBroker, wire.CodeDuplicateBrokerRegistration},
 	{decisions.ErrRegistration, wire.CodeInvalidRegistration},
 	{decisions.ErrFeatures, wire.CodeUnsupportedVersion},
+	{meta.ErrOldRelease, wire.CodeUnsupportedVersion},
 	{decisions.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
 	{meta.ErrCapacity, wire.CodePolicyViolation},
 	{decisions.ErrFactor, wire.CodeInvalidReplicationFactor},
@@ -145,9 +146,6 @@ func (c *Controller) register(ctx context.Context, b meta.Broker) error {
 			}
 		}
 	}
-	if c.predatesRestore(ctx, b) {
-		return fmt.Errorf("%w: %w", decisions.ErrRegistration, peers.ErrSuperseded)
-	}
 	if err := c.fenceOutage(ctx); err != nil {
 		return err
 	}
@@ -163,17 +161,6 @@ func (c *Controller) register(ctx context.Context, b meta.Broker) error {
 		c.o.Logger.Info("registered broker", "broker", b.ID, "broker_epoch", now.Epoch, "address", address, "rack", b.Rack)
 	}
 	return nil
-}
-
-// predatesRestore reports whether a broker brings metadata from before this cluster's restore. That matters for one of a
-// release that does not notice it by itself (peers.CheckGeneration).
-func (c *Controller) predatesRestore(ctx context.Context, b meta.Broker) bool {
-	i := c.o.Store.Image()
-	if known := i.Registered[b.ID]; i.Generation() == 1 || b.ID == c.peers.Node || known != nil && known.Directory == b.Directory {
-		return false
-	}
-	g, _ := c.peers.Greet(ctx, transport.Target{Address: transport.TargetOf(&b).Address})
-	return g.Directory == b.Directory && g.Cluster == i.ClusterID && g.Generation != i.Generation()
 }
 
 // updateState fences or unfences a broker at its own request. One that does not answer heartbeats, or is flapping, stays

@@ -1,7 +1,6 @@
 package decisions
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -26,11 +25,9 @@ type AutopilotSettings struct {
 }
 
 // MayAct reports whether the controller may demote brokers and move replicas by itself. If not, it only reports what it
-// would do, and why says how an operator enables it. While ok is true, every registered broker knows the autopilot.
+// would do, and why says how an operator enables it.
 func (r Policy) MayAct(i *meta.Image) (ok bool, why string) {
-	switch old := withoutAutopilot(i); {
-	case len(old) > 0:
-		return false, fmt.Sprintf("broker %d runs a release without the autopilot; upgrade it", old[0])
+	switch {
 	case i.Level(meta.AutopilotVersion) < 1:
 		return false, "autopilot.version is 0; `streambus cluster features set autopilot.version=1` enables it"
 	case r.Autopilot == nil || r.Autopilot().Mode == AutopilotOff:

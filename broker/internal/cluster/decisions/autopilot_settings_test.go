@@ -7,7 +7,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
-// A broker of an older release may join a cluster that has enabled the autopilot, and suspends it.
 func TestMayAct(t *testing.T) {
 	c := newCluster(t, 3)
 	mode := AutopilotHeal
@@ -23,14 +22,6 @@ func TestMayAct(t *testing.T) {
 	want("")
 	mode = AutopilotOff
 	want("autopilot.mode is off")
-	mode = AutopilotAll
-
-	old := registration(2, 1, 0)
-	delete(old.Features, meta.AutopilotVersion)
-	c.do(c.policy.Register(c.image, old, false))
-	want("broker 2 runs a release without the autopilot")
-	c.register(2, 2)
-	want("")
 }
 
 // Turning the autopilot off must not speed up the moves in progress.

@@ -50,9 +50,9 @@ func newPiloted(t *testing.T, racks string) *piloted {
 // join starts or restarts a broker.
 func (c *piloted) join(id int32, rack string) {
 	b := registration(id, byte(c.image.Index()), 0)
-	b.Rack, b.Features[meta.TopicDefaults] = rack, meta.Range{Max: 1}
+	b.Rack = rack
 	c.do(c.policy.Register(c.image, b, false))
-	c.ready(id)
+	c.readyWithLog(id)
 }
 
 // topic creates a topic whose partitions are all on some brokers, or where the controller places three replicas.
@@ -669,7 +669,7 @@ func TestRecordRequest(t *testing.T) {
 			c.apply([]meta.Change{meta.SetTopicSettings(meta.UUID{'t'}, map[string]string{BalanceKey: "true"})})
 			empty(c)
 		}, false, []int32{4}},
-		"a release without the autopilot may return": {func(c *piloted) {
+		"the cluster has not enabled the autopilot": {func(c *piloted) {
 			c.apply([]meta.Change{meta.SetLevel(meta.AutopilotVersion, 0)})
 			empty(c)
 		}, false, []int32{4}},

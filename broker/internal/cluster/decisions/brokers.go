@@ -26,7 +26,7 @@ var (
 )
 
 // Register registers a broker or a new incarnation of one, which stays fenced until Ready. alive says that the previous
-// holder of the ID has a valid session. Errors: ErrDuplicateBroker, ErrRegistration, ErrFeatures.
+// holder of the ID has a valid session. Errors: ErrDuplicateBroker, ErrRegistration, ErrFeatures, meta.ErrOldRelease.
 func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Change, error) {
 	old := i.Registered[b.ID]
 	switch {
@@ -43,8 +43,11 @@ func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Chang
 			return nil, fmt.Errorf("%w of broker %d: its data directory is that of broker %d", ErrRegistration, b.ID, other.ID)
 		}
 	}
+	if err := b.CheckRelease(); err != nil {
+		return nil, err
+	}
 	for _, f := range meta.Features {
-		if at, can := i.Level(f.Name), b.Features[f.Name]; !f.Optional && (at < can.Min || at > can.Max) {
+		if at, can := i.Level(f.Name), b.Features[f.Name]; at < can.Min || at > can.Max {
 			return nil, fmt.Errorf("%w: %s is at level %d, and broker %d supports %d to %d", ErrFeatures, f.Name, at,
 				b.ID, can.Min, can.Max)
 		}
@@ -53,7 +56,6 @@ func (r Policy) Register(i *meta.Image, b meta.Broker, alive bool) ([]meta.Chang
 	c := r.on(i)
 	wasAlive := c.alive
 	c.alive = func(id int32) bool { return id != b.ID && wasAlive(id) }
-	c.adaptTo(&b)
 	lost := old != nil && old.Directory != b.Directory && !meta.SameDisk(old.Directory, b.Directory)
 	c.each(b.ID, func(t *meta.Topic, p int32, at meta.Replicas) {
 		if lost { // a new disk has no records
@@ -74,10 +76,15 @@ func find(i *meta.Image, id int32, epoch int64) (*meta.Broker, error) {
 	return b, nil
 }
 
-// Ready unfences a broker. Errors: ErrNotRegistered.
+// Ready unfences a broker. Errors: ErrNotRegistered, meta.ErrOldRelease.
 func (r Policy) Ready(i *meta.Image, id int32, epoch int64) ([]meta.Change, error) {
 	b, err := find(i, id, epoch)
 	if err != nil || !b.Fenced {
+		return nil, err
+	}
+
+	// A controller of an earlier release may have registered it.
+	if err := b.CheckRelease(); err != nil {
 		return nil, err
 	}
 	return r.setState(i, id, false, b.ShuttingDown), nil

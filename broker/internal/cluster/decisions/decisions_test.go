@@ -16,6 +16,8 @@ type cluster struct {
 	t      interface{ Fatal(...any) }
 	image  *meta.Image
 	policy Policy
+
+	unverified bool // leaders do not verify reassignments
 }
 
 // newCluster has that many brokers, numbered from 1, and a topic with one partition on the first three.
@@ -31,7 +33,28 @@ func newCluster(t interface{ Fatal(...any) }, brokers int) *cluster {
 	return c
 }
 
+// do commits a decision. Then the leaders verify their reassignments, and the controller completes those that it can.
 func (c *cluster) do(changes []meta.Change, err error) {
+	c.commit(changes, err)
+	if c.unverified {
+		return
+	}
+	verified, due := map[Leadership][]int32{}, false
+	for t := range c.image.Topics.Values() {
+		for p, at := range t.Replicas.All() {
+			if len(at.Removing) > 0 {
+				verified[Leadership{Partition: Partition{t.ID, int32(p)}, Epoch: at.Epoch}] = minus(at.Brokers, at.Removing)
+				due = due || canFinish(at)
+			}
+		}
+	}
+	c.policy.Reported.Verified = verified
+	if due {
+		c.commit(c.policy.Reconcile(c.image), nil)
+	}
+}
+
+func (c *cluster) commit(changes []meta.Change, err error) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -46,16 +69,8 @@ func registration(id int32, life, disk byte) meta.Broker {
 	return meta.Broker{
 		ID: id, Directory: meta.UUID{byte(id), disk, 1}, Incarnation: meta.UUID{byte(id), life, 2}, PeerListener: "P",
 		Rack:      fmt.Sprint("rack ", id%2),
-		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}}, Features: features(),
+		Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}}, Features: meta.SupportedFeatures(),
 	}
-}
-
-func features() map[string]meta.Range {
-	out := map[string]meta.Range{}
-	for _, f := range meta.Features {
-		out[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
-	}
-	return out
 }
 
 func (c *cluster) register(id int32, life byte) {
@@ -64,6 +79,22 @@ func (c *cluster) register(id int32, life byte) {
 
 func (c *cluster) ready(id int32) {
 	c.do(c.policy.Ready(c.image, id, c.image.Registered[id].Epoch))
+}
+
+// reporting returns the policy with a survey in which some brokers report equal logs of the partitions without a leader.
+func (c *cluster) reporting(ids ...int32) Policy {
+	r := c.policy
+	for _, id := range ids {
+		for _, p := range r.Leaderless(c.image, id)[id] {
+			r.Survey.Add(p, id, Log{End: 100})
+		}
+	}
+	return r
+}
+
+// readyWithLog unfences a broker that has answered a survey.
+func (c *cluster) readyWithLog(id int32) {
+	c.do(c.reporting(id).Ready(c.image, id, c.image.Registered[id].Epoch))
 }
 
 func (c *cluster) fence(ids ...int32) {
@@ -104,21 +135,21 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 		{"the leader dies", func(c *cluster) { c.fence(1) }, "leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"below min ISR, replicas that leave stay eligible", func(c *cluster) { c.fence(3, 2) }, "leader 1, epoch 0, ISR [1], eligible [2]"},
 		{"all die", func(c *cluster) { c.fence(3, 2, 1) }, "leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"a replica that left above min ISR is not eligible", func(c *cluster) { c.fence(3, 2, 1); c.ready(3) },
+		{"a replica that left above min ISR is not eligible", func(c *cluster) { c.fence(3, 2, 1); c.readyWithLog(3) },
 			"leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"any eligible replica may lead, in any order of failure", func(c *cluster) { c.fence(3, 2, 1); c.ready(2) },
+		{"any eligible replica may lead, in any order of failure", func(c *cluster) { c.fence(3, 2, 1); c.readyWithLog(2) },
 			"leader 2, epoch 2, ISR [2], eligible [1]"},
 		{"an unclean election takes any replica", func(c *cluster) {
 			c.fence(3, 2, 1)
 			c.policy.Unclean = func(*meta.Topic) bool { return true }
-			c.ready(3)
+			c.readyWithLog(3)
 		}, "leader 3, epoch 100000, ISR [3], eligible [1 2]"},
-		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.ready(1) },
+		{"a leader that restarts within its session gets a new epoch", func(c *cluster) { c.register(1, 9); c.readyWithLog(1) },
 			"leader 2, epoch 1, ISR [2 3], eligible []"},
 		{"a broker with an empty disk is not eligible", func(c *cluster) {
 			c.fence(3, 2, 1)
 			c.do(c.policy.Register(c.image, registration(1, 9, 9), false))
-			c.ready(1)
+			c.readyWithLog(1)
 		}, "leader -1, epoch 1, ISR [], eligible [2]"},
 		{"the ISR shrinks", func(c *cluster) { _ = c.propose(1, 2) }, "leader 1, epoch 0, ISR [1 2], eligible []"},
 		{"and grows", func(c *cluster) { _ = c.propose(1); _ = c.propose(1, 3) }, "leader 1, epoch 0, ISR [1 3], eligible []"},
@@ -128,20 +159,20 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 			func(c *cluster) {
 				c.fence(3, 2)
 				c.reportOffline(1)
-				c.ready(3)
+				c.readyWithLog(3)
 				c.do(c.policy.Reconcile(c.image), nil)
 			},
 			"leader -1, epoch 1, ISR [], eligible [1 2]"},
-		{"an eligible one does", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.ready(2) },
+		{"an eligible one does", func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.readyWithLog(2) },
 			"leader 2, epoch 2, ISR [2], eligible [1]"},
 		{"the broker may lead again after unfencing",
-			func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.register(1, 9); c.ready(1) },
+			func(c *cluster) { c.fence(3, 2); c.reportOffline(1); c.register(1, 9); c.readyWithLog(1) },
 			"leader 1, epoch 2, ISR [1], eligible [2]"},
 		{"an unclean election takes another", func(c *cluster) {
 			c.fence(3, 2)
 			c.reportOffline(1)
-			c.ready(3)
-			c.do(c.policy.Elect(c.image, c.image.Topics.Get("a"), 0, true))
+			c.readyWithLog(3)
+			c.do(c.reporting(3).Elect(c.image, c.image.Topics.Get("a"), 0, true))
 		}, "leader 3, epoch 100000, ISR [3], eligible [1 2]"},
 		{"controlled shutdown", func(c *cluster) {
 			changes, done, err := c.policy.Leave(c.image, 1, c.image.Registered[1].Epoch)
@@ -183,11 +214,11 @@ func TestUncleanIsAllowedLater(t *testing.T) {
 	c.fence(2, 3)
 	c.ready(2)
 	c.fence(1)
-	if c.do(c.policy.Reconcile(c.image), nil); c.at().Leader != meta.NoBroker {
+	if c.do(c.reporting(2).Reconcile(c.image), nil); c.at().Leader != meta.NoBroker {
 		t.Fatal(c.describe())
 	}
 	c.policy.Unclean = func(*meta.Topic) bool { return true }
-	if c.do(c.policy.Reconcile(c.image), nil); c.at().Leader != 2 || len(c.policy.Reconcile(c.image)) > 0 {
+	if c.do(c.reporting(2).Reconcile(c.image), nil); c.at().Leader != 2 || len(c.reporting(2).Reconcile(c.image)) > 0 {
 		t.Error(c.describe())
 	}
 }
@@ -283,7 +314,7 @@ func TestMovesElsewhere(t *testing.T) {
 			}
 			c.do(c.policy.Reassign(c.image, c.image.Topics.Get("a"), 0, []int32{5, 2, 3}))
 			if x.away {
-				c.ready(4)
+				c.readyWithLog(4)
 			}
 			if c.at().Leader != 4 {
 				t.Fatalf("%+v", c.at())
@@ -757,7 +788,7 @@ func TestHalfADecision(t *testing.T) {
 		t.Errorf("broker 1 is fenced and still leads: %+v", at)
 	}
 	c.fence(3, 2)
-	back, err := c.policy.Ready(c.image, 2, c.image.Registered[2].Epoch)
+	back, err := c.reporting(2).Ready(c.image, 2, c.image.Registered[2].Epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -767,7 +798,7 @@ func TestHalfADecision(t *testing.T) {
 	if at := c.at(); at.Leader != meta.NoBroker {
 		t.Errorf("broker 2 was elected and is fenced: %+v", at)
 	}
-	if c.ready(2); c.at().Leader != 2 {
+	if c.readyWithLog(2); c.at().Leader != 2 {
 		t.Errorf("broker 2 is back, and does not lead: %+v", c.at())
 	}
 }

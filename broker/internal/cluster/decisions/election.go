@@ -64,9 +64,6 @@ func (s *Survey) Add(p Leadership, broker int32, l Log) {
 // unfencing is a broker that the decision is about to unfence, or NoBroker.
 func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadership {
 	c, out := r.on(i), map[int32][]Leadership{}
-	if !c.compares {
-		return nil
-	}
 	candidate := func(b int32) bool { return b == unfencing || c.alive(b) }
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas.All() {
@@ -89,7 +86,7 @@ func (r Policy) Leaderless(i *meta.Image, unfencing int32) map[int32][]Leadershi
 // all committed records; it returns those of which that still holds.
 func (c *change) elect(t *meta.Topic, partition int32, r meta.Replicas, complete []int32) (leader int32, _ []int32, unclean bool) {
 	old := t.Replicas.At(int(partition))
-	if !c.compares || len(r.Brokers) == 1 {
+	if len(r.Brokers) == 1 {
 		offline := c.offlineReplicas(old)
 		leader = c.first(r.Brokers, minus(complete, offline))
 		if leader != meta.NoBroker || !c.policy.Unclean(t) {

@@ -10,15 +10,6 @@ import (
 
 var first = Partition{Topic: meta.UUID{1}}
 
-// comparingCluster is newCluster with three brokers that take part in surveys.
-func comparingCluster(t *testing.T) *cluster {
-	c := newCluster(t, 3)
-	for _, b := range c.image.Registered {
-		b.Features[meta.LogElections] = meta.Range{Max: 1}
-	}
-	return c
-}
-
 // surveyed returns the rules with a survey of the partition.
 func (c *cluster) surveyed(logs map[int32]Log, awaited ...int32) Policy {
 	r := c.policy
@@ -84,7 +75,7 @@ func TestElectionsCompareLogs(t *testing.T) {
 		{name: "a clean one is not", up: ids{1}, logs: logs{1: whole}, unclean: true, want: "leader 1, epoch 2,"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			c := comparingCluster(t)
+			c := newCluster(t, 3)
 			c.policy.Unclean = func(*meta.Topic) bool { return x.unclean }
 			c.fence(x.before...)
 			c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
@@ -105,19 +96,17 @@ func TestElectionsCompareLogs(t *testing.T) {
 }
 
 func TestLiveISRNeedsNoSurvey(t *testing.T) {
-	c := comparingCluster(t)
+	c := newCluster(t, 3)
 	if c.fence(1); c.describe() != "leader 2, epoch 1, ISR [2 3], eligible []" {
 		t.Error(c.describe())
 	}
 }
 
 func TestSurveyExpires(t *testing.T) {
-	c := comparingCluster(t)
+	c := newCluster(t, 3)
 	c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
 	r := c.surveyed(map[int32]Log{1: {End: 100}})
-	again := registration(1, 9, 0)
-	again.Features[meta.LogElections] = meta.Range{Max: 1}
-	c.do(c.policy.Register(c.image, again, false))
+	c.register(1, 9)
 	if c.do(r.Ready(c.image, 1, c.image.Registered[1].Epoch)); c.at().Leader != meta.NoBroker {
 		t.Errorf("the report of an earlier incarnation counts: %s", c.describe())
 	}
@@ -137,7 +126,7 @@ func TestDepose(t *testing.T) {
 		{"without any, the follower is eligible", 1, []int32{1}, 50, "leader -1, epoch 1, ISR [], eligible [3]"},
 		{"a leader that has committed other records stays", 1, []int32{1}, 51, "leader 1, epoch 0, ISR [1], eligible []"},
 	} {
-		c := comparingCluster(t)
+		c := newCluster(t, 3)
 		c.policy.MinISR = func(*meta.Topic) int { return x.minISR }
 		if err := c.propose(x.isr...); err != nil {
 			t.Fatal(err)
@@ -158,29 +147,6 @@ func TestUncleanEpochs(t *testing.T) {
 		next := uncleanEpoch(current)
 		if next <= current || LastUnclean(next) <= current || LastUnclean(next+1) <= current || LastUnclean(current) > current {
 			t.Errorf("an unclean election in epoch %d gives %d, which does not record it", current, next)
-		}
-	}
-}
-
-func TestOlderBrokersDisableProtection(t *testing.T) {
-	c := comparingCluster(t)
-	if !c.policy.ProtectsCommitted(c.image, first) {
-		t.Error("committed records are not protected")
-	}
-	if c.register(2, 9); c.policy.ProtectsCommitted(c.image, first) {
-		t.Error("an older controller would not record an unclean election")
-	}
-}
-
-// TestDowngradeDuringElection registers a broker of an older release while a partition awaits its survey, which then never
-// comes.
-func TestDowngradeDuringElection(t *testing.T) {
-	for _, older := range []int32{2, 4} { // with a replica, and without
-		c := comparingCluster(t)
-		c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
-		c.ready(1)
-		if c.register(older, 2); c.at().Leader != 1 {
-			t.Errorf("after broker %d has registered: %s", older, c.describe())
 		}
 	}
 }

@@ -16,10 +16,10 @@ func Pinned(t *meta.Topic) bool { return strings.EqualFold(t.Settings[BalanceKey
 
 // PinnedSettings returns the stored settings of a topic whose replicas a client assigns, and whether they differ from the
 // given ones. The pin is a topic default, which tools that reconcile overrides leave alone. A value that the topic already
-// has stays. A release without the autopilot would reject the setting, so the cluster must have enabled that.
+// has stays. A cluster that has not enabled the autopilot pins nothing.
 func PinnedSettings(i *meta.Image, stored map[string]string) (_ map[string]string, changed bool) {
 	_, declared := stored[BalanceKey]
-	if declared || i.Level(meta.AutopilotVersion) < 1 || !acceptsPins(i) {
+	if declared || i.Level(meta.AutopilotVersion) < 1 {
 		return stored, false
 	}
 	return meta.WithDefault(stored, BalanceKey, "false"), true

@@ -39,7 +39,7 @@ func TestSurvive(t *testing.T) {
 	if at := c.at(); at.Leader != 1 || len(at.ISR) != 1 || !c.image.Registered[2].Fenced || !c.image.Registered[3].Fenced {
 		t.Errorf("%+v", at)
 	}
-	c.ready(2)
+	c.readyWithLog(2)
 	if at := c.image.ByID.Get(meta.UUID{2}).Replicas.At(0); at.Leader != 2 {
 		t.Errorf("broker 2 is back and does not lead the partition that only it has: %+v", at)
 	}

@@ -18,7 +18,7 @@ func TestElectionsRecordPossibleLosses(t *testing.T) {
 		"another log is repaired":                   {repaired: true},
 		"the log is repaired":                       {repaired: true, suspect: true, want: 3},
 	} {
-		c := comparingCluster(t)
+		c := newCluster(t, 3)
 		c.policy.Relaxed = func(*meta.Topic) bool { return x.relaxed }
 		if x.repaired {
 			c.image.Registered[2].Features[meta.LossyStart] = meta.Range{Max: 1}

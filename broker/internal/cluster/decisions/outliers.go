@@ -207,8 +207,6 @@ func (o *Outliers) Decide(r Policy, i *meta.Image, now time.Time) (v Verdict) {
 	}
 	for _, id := range demoted {
 		switch d := o.disks[id]; {
-		case !KnowsAutopilot(i.Registered[id]):
-			v.Reason = "it runs a release without demotion"
 		case i.Demotion(id) != meta.AutomaticDemotion:
 			continue
 		case !mayAct:

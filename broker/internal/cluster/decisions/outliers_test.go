@@ -162,19 +162,6 @@ func TestOutliersNameTheCPU(t *testing.T) {
 	}
 }
 
-// A broker that was rolled back does not know its demotion, and would wait to join the ISRs forever.
-func TestOutliersPromoteAnOlderRelease(t *testing.T) {
-	d := newDisks(t, 3)
-	d.demote(3)
-	d.fence(3)
-	old := registration(3, 1, 0)
-	delete(old.Features, meta.AutopilotVersion)
-	d.do(d.policy.Register(d.image, old, false))
-	if d.run(1, slowDisk(0)); d.image.Demoted(3) {
-		t.Error("it stays demoted")
-	}
-}
-
 func (d *disks) fenceAndRun(id int32, l load) int {
 	d.fence(id)
 	return d.run(600, l)

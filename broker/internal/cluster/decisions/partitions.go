@@ -41,13 +41,10 @@ type change struct {
 	moved  map[*meta.Topic][]meta.Placement
 	order  []*meta.Topic
 	losses []meta.Loss
-
-	compares     bool // ComparesLogs
-	surveysEnded bool // it was until this decision
 }
 
 func (r Policy) on(i *meta.Image) *change {
-	return &change{image: i, policy: r, compares: ComparesLogs(i), moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
+	return &change{image: i, policy: r, moved: map[*meta.Topic][]meta.Placement{}, alive: func(id int32) bool {
 		b := i.Registered[id]
 		return b != nil && !b.Fenced && !b.ShuttingDown
 	}}
@@ -114,7 +111,7 @@ func (c *change) settle(t *meta.Topic, partition int32, r meta.Replicas) meta.Re
 // offlineReplicas returns the live eligible replicas of a leaderless partition that is elected without a Survey. They
 // have reported that they cannot open it (ReportOffline), and may lead again after their next unfencing.
 func (c *change) offlineReplicas(at meta.Replicas) []int32 {
-	if at.Leader != meta.NoBroker || c.surveysEnded {
+	if at.Leader != meta.NoBroker {
 		return nil
 	}
 	there := c.policy.on(c.image).alive // before this change

@@ -70,7 +70,7 @@ func (c *change) keepsRemoved(t *meta.Topic, partition int32, at meta.Replicas) 
 	}
 	old, staying := t.Replicas.At(int(partition)), minus(at.Brokers, at.Removing)
 	term := Leadership{Partition: Partition{t.ID, partition}, Epoch: old.Epoch}
-	if verifiesMoves(c.image.Registered[at.Leader]) && !c.policy.Reported.verified(term, staying) {
+	if at.Leader != meta.NoBroker && !c.policy.Reported.verified(term, staying) {
 		return true
 	}
 	return c.noneIntact(t, partition, staying, targetInSync(old))

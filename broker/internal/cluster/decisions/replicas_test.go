@@ -43,15 +43,9 @@ func TestReassignmentWaitsForItsVerification(t *testing.T) {
 	for name, target := range map[string][]int32{"the leader": {2, 3}, "a follower": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 4)
+			c.unverified = true
 			verify := func(epoch batch.Epoch, brokers []int32) {
 				c.policy.Reported.Verified = map[Leadership][]int32{{Partition: Partition{Topic: meta.UUID{1}}, Epoch: epoch}: brokers}
-			}
-			older := c.image
-			c.reassign(target...)
-			c.wantReplicas(t, "under a leader of an older release", target...)
-			c.image = older
-			for _, b := range c.image.Registered {
-				b.Features = map[string]meta.Range{meta.ReplicaVerification: {Max: 1}}
 			}
 			c.reassign(target...)
 			c.wantReplicas(t, "unverified", 1, 2, 3)
@@ -104,6 +98,7 @@ func TestCancellationKeepsTheLastIntactReplica(t *testing.T) {
 func TestNewControllerCompletesANewReassignment(t *testing.T) {
 	c := newCluster(t, 4)
 	c.report(Condition{Unreported: true}, 1)
+	c.policy.Reported.Verified = map[Leadership][]int32{{Partition: first}: {1}}
 	if c.reassign(1); len(c.at().Brokers) != 1 {
 		t.Errorf("%+v", c.at())
 	}

@@ -7,7 +7,7 @@ import (
 
 // Another partition stays offline throughout, so AllElected is never called.
 func TestEachStartupIsAwaited(t *testing.T) {
-	c, s, now := comparingCluster(t), NewSessions(1, time.Second), time.Unix(1000, 0)
+	c, s, now := newCluster(t, 3), NewSessions(1, time.Second), time.Unix(1000, 0)
 	survey := func(after time.Duration, want bool, when string) {
 		t.Helper()
 		now = now.Add(after)

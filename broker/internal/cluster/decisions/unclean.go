@@ -38,7 +38,7 @@ func uncleanEpoch(current batch.Epoch) batch.Epoch {
 // ProtectsCommitted reports whether a follower must keep committed records that its leader lacks (C8).
 func (r Policy) ProtectsCommitted(i *meta.Image, p Partition) bool {
 	t := i.ByID.Get(p.Topic)
-	return t != nil && !r.Unclean(t) && ComparesLogs(i)
+	return t != nil && !r.Unclean(t)
 }
 
 // Objection is a follower's refusal to truncate committed records.

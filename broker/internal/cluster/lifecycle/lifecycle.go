@@ -43,7 +43,6 @@ type Options struct {
 	Policy     decisions.Policy
 	Partitions Partitions
 	Rack       string
-	Verifies   bool          // this broker has the capability meta.ReplicaVerification
 	LossyStart bool          // see meta.LossyStart
 	Cordoned   bool          // by the static configuration
 	Capacity   meta.Capacity // may be zero
@@ -114,7 +113,7 @@ func New(o Options) *Lifecycle {
 func (l *Lifecycle) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced,
-		l.watchDisk, l.sendObjections, l.reportHealth, l.reportFlushes, l.greetFenced, l.warnIfUnlisted} {
+		l.watchDisk, l.sendObjections, l.reportHealth, l.reportFlushes, l.greetFenced, l.warnIfUnlisted, l.watchReleases} {
 		wg.Go(func() { loop(ctx) })
 	}
 	wg.Wait()

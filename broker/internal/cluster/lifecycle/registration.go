@@ -26,30 +26,15 @@ var ErrReplaced = errors.New("another broker has replaced this one")
 func (l *Lifecycle) Register(ctx context.Context) error {
 	b := meta.Broker{
 		ID: l.peers.Node, Directory: l.o.Store.Member().Directory(), Incarnation: l.peers.Incarnation,
-		PeerListener: l.o.Listener, Rack: l.o.Rack, Endpoints: l.o.Endpoints, Features: map[string]meta.Range{},
+		PeerListener: l.o.Listener, Rack: l.o.Rack, Endpoints: l.o.Endpoints, Features: meta.SupportedFeatures(),
 	}
-	for _, f := range meta.Features {
-		b.Features[f.Name] = meta.Range{Min: f.Min, Max: f.Max}
-	}
-	b.Features[meta.DeletionGuard] = meta.Range{Max: 1}
-	b.Features[meta.TopicDefaults] = meta.Range{Max: 1}
-	b.Features[meta.GroupACLs] = meta.Range{Max: 1}
-	b.Features[meta.SchemaRegistry] = meta.Range{Max: 1}
-	b.Features[meta.LogElections] = meta.Range{Max: 1}
-	b.Features[meta.RetryChecks] = meta.Range{Max: 1}
 	if l.o.LossyStart {
 		b.Features[meta.LossyStart] = meta.Range{Max: 1}
-	}
-	if l.o.Verifies {
-		b.Features[meta.ReplicaVerification] = meta.Range{Max: 1}
-		b.Features[meta.UnstableDigests] = meta.Range{Max: 1}
 	}
 	if l.o.Cordoned {
 		b.Features[meta.CordonedByConfig] = meta.Range{Max: 1}
 	}
 	b.SetCapacity(l.o.Capacity)
-	b.Features[meta.ShareDelivery] = meta.Range{Max: 1}
-	b.Features[meta.ShareBacklogs] = meta.Range{Max: 1}
 	var duplicate duplicateID
 	for {
 		var r rpc.MetadataIndex
@@ -115,7 +100,7 @@ func (l *Lifecycle) report(ctx context.Context, flushes *rpc.Flushes) (fenced bo
 }
 
 // Evicted delivers why this broker is no longer a member and must stop: ErrReplaced, ErrOtherCluster,
-// quorum.ErrLostEntries or quorum.ErrDiverged.
+// meta.ErrOldRelease, quorum.ErrLostEntries or quorum.ErrDiverged.
 func (l *Lifecycle) Evicted() <-chan error { return l.evicted }
 
 // Evict reports that this broker must stop. Only the first reason is delivered.

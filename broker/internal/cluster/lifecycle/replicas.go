@@ -28,8 +28,7 @@ func (l *Lifecycle) TransferTo(ctx context.Context, broker int32, partitions []d
 		return nil
 	}
 	from := rpc.Resignation{Node: b.ID, Epoch: b.Epoch, All: rpc.FromLeaderships(partitions)}
-	err := l.peers.Change(ctx, rpc.CallTransfer, rpc.Transfer{From: from, To: broker})
-	return l.resignIfRefused(ctx, from, err)
+	return l.peers.Change(ctx, rpc.CallTransfer, rpc.Transfer{From: from, To: broker})
 }
 
 // LeaveISR takes this broker's followers out of the ISR, where the partitions can spare them.

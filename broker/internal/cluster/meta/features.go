@@ -16,8 +16,6 @@ type Feature struct {
 	Default int16
 	// if not 0, replaces Default on a standalone broker, and is set when a cluster is bootstrapped
 	Initial int16
-	// a broker whose release lacks the feature may join anyway, and suspends it while it is registered (Image.Lacking)
-	Optional bool
 }
 
 // Features lists the features that this broker supports, sorted by name. Callers must not modify it.
@@ -25,7 +23,7 @@ type Feature struct {
 // metadata.version identifies a Kafka release, from which clients derive what they may request: 25 is 4.0, and 7 is
 // 3.3, the first. This broker's own metadata format does not depend on it.
 var Features = []Feature{
-	{Name: AutopilotVersion, Min: 0, Max: 1, Default: 0, Initial: 1, Optional: true},
+	{Name: AutopilotVersion, Min: 0, Max: 1, Default: 0, Initial: 1},
 	{Name: "group.version", Min: 0, Max: 1, Default: 1},
 	{Name: "metadata.version", Min: 7, Max: 25, Default: 25},
 	{Name: RemoteStorage, Min: 0, Max: 1, Default: 0},

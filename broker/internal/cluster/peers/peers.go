@@ -218,9 +218,7 @@ func (p *Peers) Greet(ctx context.Context, to transport.Target) (g rpc.Greeting,
 	if err := CheckGeneration(own, g); err != nil {
 		return g, err
 	}
-	if !g.Now.IsZero() { // older brokers omit it
-		g.ClockSkew = g.Now.Sub(own.Now) - p.o.Now().Sub(own.Now)/2 // assumes a symmetric round trip
-	}
+	g.ClockSkew = g.Now.Sub(own.Now) - p.o.Now().Sub(own.Now)/2 // assumes a symmetric round trip
 	p.Learn(g)
 	return g, nil
 }

@@ -165,7 +165,6 @@ type node struct {
 	log      testLog
 	settings atomic.Pointer[config.Share]
 
-	oldBroker atomic.Bool  // the cluster has one that cannot read backlogs
 	clockLead atomic.Int64 // a time.Duration
 }
 
@@ -198,7 +197,7 @@ func newNode(t *testing.T) *node {
 func (n *node) newManager(store state.Store) *Manager {
 	c := &callbacks{node: n, to: store}
 	c.m = New(Options{Store: c, Settings: c.settingsOf, DeadLetters: c, MaxSessions: 20, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
-		Succeeded: func() <-chan struct{} { return nil }, Backlogs: func() bool { return !n.oldBroker.Load() },
+		Succeeded: func() <-chan struct{} { return nil },
 		ClockLead: func() time.Duration { return time.Duration(n.clockLead.Load()) }})
 	n.t.Cleanup(c.m.Close)
 	return c.m

@@ -52,9 +52,7 @@ type Options struct {
 	// Succeeded returns a channel that is closed once no other broker acts as the leader of a partition that this one
 	// leads now. That may never be known. It is needed only with a Lease, and must not block.
 	Succeeded func() <-chan struct{}
-	// Backlogs reports whether every broker can read a state with backlogs. It must be fast.
-	Backlogs func() bool
-	Clock    clock.Clock // dates the dead letters; nil: the system's
+	Clock     clock.Clock // dates the dead letters; nil: the system's
 	// ClockLead returns by how much this broker's clock may be ahead of an earlier leader's. It is nil on a standalone broker.
 	ClockLead func() time.Duration
 	Logger    *slog.Logger

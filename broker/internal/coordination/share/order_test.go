@@ -138,7 +138,7 @@ func TestOrder(t *testing.T) {
 			n.equal("after the pause", a.fetchWith(a.options(1, time.Second)), "1-1#1")
 		},
 		"at the limit of blocked records, the leader names the one that blocks them": func(n *node) {
-			n.oldBroker.Store(true)
+			n.backlogBytes.Add(maxBacklogBytes)
 			n.configure(func(s *config.Share) { s.MaxLocks = 3 })
 			n.ordered("ba aaa c")
 			a := n.join("a", 1)
@@ -146,7 +146,7 @@ func TestOrder(t *testing.T) {
 			got := n.probe(0, Retention{})
 			n.equal("blocker, blocked and next", []int64{got.Blocker, got.Blocked, got.Next}, "[1 3 6]")
 			time.Sleep(3 * tickInterval)
-			n.equal("warnings", n.log.count(`blocking_offset=1 blocked_by_it=3 limit=3 reason="a registered broker is too old"`), 1)
+			n.equal("warnings", n.log.count(`blocking_offset=1 blocked_by_it=3 limit=3 reason="this broker's memory for blocked records is full"`), 1)
 			a.ack(1, 1, accept)
 			a.fetch(10, "2-2#1 5-5#1")
 			a.ack(2, 2, accept)
@@ -166,16 +166,6 @@ func TestOrder(t *testing.T) {
 			n.equal("counted", n.Stats().BacklogBytes >= 8*(2000-deferFrom), true)
 			n.failOver()
 			n.equal("bytes after the leadership", n.Stats().BacklogBytes, 0)
-		},
-		"the state returns to the earlier format for an older broker": func(n *node) {
-			n.ordered(strings.Repeat("a", 1000) + "b")
-			a := n.join("a", 1)
-			a.fetch(10, "0-0#1 1000-1000#1")
-			n.equal("format", n.storedRuns()[0], 1)
-			n.oldBroker.Store(true)
-			time.Sleep(2 * tickInterval)
-			n.equal("format", n.storedRuns()[0], 0)
-			n.equal("counts", n.Stats().Partitions[0].Counts, window.Counts{Acquired: 2, Blocked: 999})
 		},
 		"the setting changes without ending a lock": func(n *node) {
 			n.write(0, keyed("aaab"))

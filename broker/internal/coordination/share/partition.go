@@ -76,8 +76,6 @@ func (m *Manager) settings(group string) settings {
 	var lowered string
 	switch {
 	case !s.Ordered:
-	case !m.o.Backlogs():
-		lowered = "a registered broker is too old"
 	case m.backlogBytes.Load() >= maxBacklogBytes:
 		p.DeferFrom, lowered = deferFrom, "this broker's memory for blocked records is full"
 	default:

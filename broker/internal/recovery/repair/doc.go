@@ -7,8 +7,8 @@
 //	                    ▼
 //	the new leader verifies its whole log ──▶ leave the ISR in a new epoch ──▶ set the log aside, and replicate it again
 //
-// A patch fails if every copy of a batch is corrupt, if compaction has left the range different on the other replicas,
-// or if those run a release without repair. The engine verifies and writes patches (engine.Log.Repair), and the gate
+// A patch fails if every copy of a batch is corrupt, or if compaction has left the range different on the other
+// replicas. The engine verifies and writes patches (engine.Log.Repair), and the gate
 // of package reconcile removes a log that this package has condemned.
 //
 //	core.go      Core: what to do next about each damaged replica; no I/O, no clock

@@ -225,9 +225,6 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 		err = rpc.Decode(body, &got)
 	}
 	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
-	if cannotInspect(err) {
-		report = Report{Intact: true}
-	}
 	return func() { r.core.Inspected(time.Now(), a, report) }
 }
 

@@ -8,12 +8,6 @@ import (
 // Follower has the operations of a follower replica. Only one goroutine at a time may use it.
 type Follower struct{ *Partition }
 
-// InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
-// the current leader.
-func (f Follower) InitialSync() (syncing, sameLeader bool) {
-	return f.log.InitialSync(f.Epoch())
-}
-
 // Blank reports whether this replica is empty and needs BeginInitialSync before it appends. Receive calls that if the
 // caller has not. A replica in the ISR is never blank, because it lacks nothing.
 func (f Follower) Blank() bool {

@@ -23,7 +23,7 @@ type inflight struct {
 
 // Ack takes a follower's fetch offset and window. With a window, the send position stays ahead of the fetch offset.
 // Without one it returns to the fetch offset, and one response follows: that is how a follower starts, how it recovers
-// from an error, and how a follower of a release without pipelining always fetches.
+// from an error.
 func (p *Progress) Ack(offset batch.Offset, window int) {
 	p.window = window
 	if window <= 0 {

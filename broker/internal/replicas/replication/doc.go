@@ -32,7 +32,6 @@
 //	erased.go        whether a replica may continue from a compacted log, and what it inherits
 //	throttle.go      replication quotas, and the sizes of responses and windows
 //	unreadable.go    reporting a leader that cannot read the records that a replica needs
-//	older_peers.go   following a leader of an older release
 //
 // The shell around Core:
 //
@@ -47,8 +46,7 @@
 // A partition starts with a probe: a fetch without a window, to which the leader responds once, from the fetch offset.
 // After a response has been appended, fetches carry a window (wire.FetchRequestPartition.WindowBytes), and the leader
 // sends up to that many bytes ahead of the acknowledgements (partition.Progress). Any error, truncation, new connection
-// or new leader epoch returns the partition to a probe. A throttled partition only probes. A leader of a release
-// without pipelining ignores the window, and treats every fetch as a probe.
+// or new leader epoch returns the partition to a probe. A throttled partition only probes.
 //
 // # Consumers on a follower
 //

@@ -24,7 +24,7 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 	own, _ := r.Erased()
 	e := in.Tags.Erased
 	if e == nil && !own.Stale {
-		return c.assumeErased(r, own, epoch, in)
+		return nil // The leader's log has never had a gap.
 	} else if e == nil {
 		e = new(wire.Erased)
 	}
@@ -42,6 +42,23 @@ func (c *Core) resumption(r *replica, epoch batch.Epoch, in *wire.FetchResponseP
 		return nil
 	}
 	return c.condemn(r, epoch, leader.Deletes, errStale)
+}
+
+// compactedUpTo returns the offset after the last record that batches lack, if they continue a log at end; 0 if none.
+func compactedUpTo(batches []byte, end batch.Offset) (missing batch.Offset) {
+	for len(batches) > 0 {
+		b, err := batch.First(batches)
+		if err != nil {
+			break // Receive reports it
+		}
+		if b.Count() <= b.LastOffsetDelta() {
+			missing = b.NextOffset()
+		} else if b.BaseOffset() > end {
+			missing = b.BaseOffset()
+		}
+		batches, end = batches[len(b):], b.NextOffset()
+	}
+	return missing
 }
 
 // condemn returns the operation that marks a replica as stale, so that package reconcile replaces it. The replacement

@@ -53,18 +53,3 @@ func TestAReplicaStartsOverOnlyAtAMissingOffset(t *testing.T) {
 		t.Errorf("at a gap: %+v", f.erased())
 	}
 }
-
-func TestAGapFromAnOlderLeaderMayHideAnything(t *testing.T) {
-	f := newFollower(t, disk.NewMem())
-	f.leaveISR()
-	f.apply(response(0, 5, 10, batchAt(0, 5)))
-	if got := f.erased(); got != (engine.Erased{}) {
-		t.Errorf("without a gap: %+v", got)
-	}
-	for range 2 { // the first response is dropped
-		f.apply(response(0, 5, 10, batchAt(7, 5)))
-	}
-	if f.wantOffsets(0, 8, 8); f.erased().Offsets != (engine.ErasedOffsets{Compacted: 10, Deletes: 10, Producers: 10}) || f.erased().Stale {
-		t.Errorf("after a gap: %+v", f.erased())
-	}
-}

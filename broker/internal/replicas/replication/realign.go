@@ -74,7 +74,7 @@ func (c *Core) realignmentFor(r *replica, epoch batch.Epoch, in *wire.FetchRespo
 		return nil
 	}
 
-	// The log must start over at the leader's start. A leader of an older release sends no producer state for that.
+	// The log must start over at the leader's start.
 	producers := []byte(in.Tags.Producers)
 	return c.reset(r, epoch, start, producers, reason)
 }

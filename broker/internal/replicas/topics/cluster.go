@@ -32,7 +32,7 @@ type Cluster struct {
 	AskOffsets AskOffsets
 }
 
-// AskOffsets calls Catalog.LocalOffsets on another broker. One of an older release gives errors.ErrUnsupported.
+// AskOffsets calls Catalog.LocalOffsets on another broker.
 type AskOffsets func(ctx context.Context, broker int32, topic meta.UUID, n int32) (start, stable batch.Offset, err error)
 
 // FetchTarget identifies a partition to replicate, and its leader.

@@ -119,14 +119,14 @@ func (c *Configs) findTopic(name string) (*target, error) {
 	return &target{
 		table: config.TopicDefs, overrides: latest.Settings, class: ErrSetting,
 		apply: func(base map[string]string, changes []config.Change) (map[string]string, error) {
-			return alteredSettings(v, c.store.Image(), latest, changes, base == nil)
+			return alteredSettings(v, latest, changes, base == nil)
 		},
 		check: func(next map[string]string) string {
-			fault := checkSettings(v, c.store.Image(), latest.Settings, next)
+			fault := checkSettings(v, next)
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
 				fault = "the cleanup.policy of an internal topic must be compact"
 			}
-			return cmp.Or(fault, checkSchemaSettings(v, c.store.Image(), name, t.Partitions, next),
+			return cmp.Or(fault, checkSchemaSettings(v, name, t.Partitions, next),
 				v.CheckLocalRetention(latest.Settings, next), c.checkTierChange(v, c.store.Image(), t, next))
 		},
 		set: func(ctx context.Context, next map[string]string) error {
@@ -161,8 +161,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 			if node == meta.EveryBroker {
 				own, cluster = i.BrokerSettings[int32(self)], next
 			}
-			fault := cmp.Or(v.CheckBroker(own, cluster), checkDeletionGuard(i, i.BrokerSettings[node], next),
-				checkDemotion(i, i.BrokerSettings[node], next), checkConfirmedTime(c.clock.Stamp(), i.BrokerSettings[node], next))
+			fault := cmp.Or(v.CheckBroker(own, cluster), checkConfirmedTime(c.clock.Stamp(), i.BrokerSettings[node], next))
 
 			// A new default cleanup policy must suit the tiered topics on each broker that it affects. Only the dynamic
 			// settings of other brokers are known here, so this broker's configuration file stands in for theirs.

@@ -39,9 +39,6 @@ func CheckDeadLetterTopic(v *config.View, i *meta.Image, name string) (fault str
 // checkShareChange returns why the cluster could not honour a change of a share group's settings, or "". It ignores
 // what does not change, so that a broken dead-letter topic does not lock the other settings.
 func checkShareChange(v *config.View, i *meta.Image, before, after config.Share) (fault string) {
-	if fault := checkShareDelivery(i, before, after); fault != "" {
-		return fault
-	}
 	name := after.DeadLetterTopic
 	if name == "" || (name == before.DeadLetterTopic && after.CopyRecord == before.CopyRecord) {
 		return ""

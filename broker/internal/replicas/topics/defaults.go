@@ -24,7 +24,7 @@ var declarable = func() []config.Def {
 
 // alteredSettings returns a topic's stored settings after changes. With replace, the changes replace all overrides.
 // Errors: those of config.Apply.
-func alteredSettings(v *config.View, i *meta.Image, t *meta.Topic, changes []config.Change, replace bool) (map[string]string, error) {
+func alteredSettings(v *config.View, t *meta.Topic, changes []config.Change, replace bool) (map[string]string, error) {
 	overrides, _ := meta.SplitSettings(t.Settings)
 	base := meta.DeclaredSettings(t.Settings)
 	if replace {
@@ -37,38 +37,29 @@ func alteredSettings(v *config.View, i *meta.Image, t *meta.Topic, changes []con
 	keepPinned(v, t.Settings, next, changes)
 
 	// A state key whose override is deleted keeps its value, as a topic default.
-	supported := hasTopicDefaults(i)
 	sets := func(name string) bool {
 		return slices.ContainsFunc(changes, func(c config.Change) bool { return c.Name == name && c.Op == config.OpSet })
 	}
 	for _, key := range stateKeys {
 		value, had := overrides[key]
-		_, hasDefault := next[meta.DefaultPrefix+key]
-		if _, has := next[key]; had && !has && !sets(meta.DefaultPrefix+key) && (supported || hasDefault) {
+		if _, has := next[key]; had && !has && !sets(meta.DefaultPrefix+key) {
 			next[meta.DefaultPrefix+key] = value
 		}
 	}
 
 	// Count a change that ends mirroring. A verified cutover sets the number of takeovers itself.
-	stored := meta.StoredSettings(next)
-	if supported {
-		stored = countCutover(v, t, stored)
-	}
-	if supported && !sets(takeoversKey) && !sets(meta.DefaultPrefix+takeoversKey) {
+	stored := countCutover(v, t, meta.StoredSettings(next))
+	if !sets(takeoversKey) && !sets(meta.DefaultPrefix+takeoversKey) {
 		stored = countTakeover(v, t, stored)
 	}
 	return stored, nil
 }
 
 // checkSettings returns what is wrong with the values in a topic's next stored settings, or "".
-func checkSettings(v *config.View, i *meta.Image, before, next map[string]string) (fault string) {
+func checkSettings(v *config.View, next map[string]string) (fault string) {
 	overrides, defaults := meta.SplitSettings(next)
 	if fault := v.CheckTopic(defaults); fault != "" {
 		return "topic default: " + fault
-	}
-	_, counts := overrides[takeoversKey]
-	if _, old := meta.SplitSettings(before); (counts || (len(defaults) > 0 && !maps.Equal(defaults, old))) && !hasTopicDefaults(i) {
-		return lackingTopicDefaults(i)
 	}
 	maps.Copy(defaults, overrides)
 	return v.CheckTopic(defaults)

@@ -40,7 +40,7 @@ func TestAlteredSettings(t *testing.T) {
 	v := config.NewLive(static).View()
 	for name, c := range map[string]struct {
 		topic, before, changes string // a change without a value deletes
-		replace, oldBroker     bool
+		replace                bool
 		want                   string // declared settings, or else "refused"
 	}{
 		"a default survives the deletion of its setting": {before: "default.retention.ms=-1", changes: "retention.ms", want: "default.retention.ms=-1"},
@@ -67,7 +67,6 @@ func TestAlteredSettings(t *testing.T) {
 		"a lower limit is deleted": {before: "mirror.enable=false retention.ms=5 retention.bytes=5", changes: "retention.ms retention.bytes",
 			want: "mirror.enable=false"},
 		"a lower retention can be set":    {before: "mirror.enable=false retention.ms=-1", changes: "retention.ms=5", want: "mirror.enable=false retention.ms=5"},
-		"an old broker prevents the loss": {before: "mirror.enable=false retention.ms=-1", changes: "retention.ms", oldBroker: true, want: "refused"},
 		"an ordinary override is deleted": {before: "retention.ms=-1", changes: "retention.ms"},
 		"also after a new cutover": {before: "default.mirror.enable=true mirror.enable=false retention.ms=-1", changes: "retention.ms",
 			want: "default.mirror.enable=true mirror.enable=false"},
@@ -77,18 +76,10 @@ func TestAlteredSettings(t *testing.T) {
 			want: "mirror.enable=false default.mirror.cutovers=1 default.schema.registry.takeovers=1"},
 		"unless it is verified": {topic: SchemasTopic, before: "mirror.enable=true", changes: "mirror.enable=false default.schema.registry.takeovers=0",
 			want: "mirror.enable=false default.mirror.cutovers=1 default.schema.registry.takeovers=0"},
-		"an old broker prevents defaults": {changes: "default.retention.ms=-1", oldBroker: true, want: "refused"},
-		"but no other change":             {before: "default.retention.ms=-1", changes: "segment.ms=5", oldBroker: true, want: "default.retention.ms=-1 segment.ms=5"},
-		"nor a cutover": {topic: SchemasTopic, before: "mirror.enable=true", changes: "mirror.enable=false", oldBroker: true,
-			want: "mirror.enable=false"},
 	} {
-		image := &meta.Image{}
-		if c.oldBroker {
-			image.Registered = map[int32]*meta.Broker{1: {}}
-		}
 		before := meta.StoredSettings(pairs(c.before))
-		next, err := alteredSettings(v, image, &meta.Topic{Name: c.topic, Settings: before}, changesOf(c.changes), c.replace)
-		got, fault := meta.DeclaredSettings(next), checkSettings(v, image, before, next)
+		next, err := alteredSettings(v, &meta.Topic{Name: c.topic, Settings: before}, changesOf(c.changes), c.replace)
+		got, fault := meta.DeclaredSettings(next), checkSettings(v, next)
 		if fault != "" {
 			got = pairs("refused")
 		}

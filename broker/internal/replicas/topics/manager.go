@@ -104,12 +104,12 @@ func (m *Manager) Check(s *Spec) error {
 	}
 
 	s.Settings = meta.StoredSettings(maps.Clone(s.Settings))
-	if fault := cmp.Or(checkSettings(m.live.View(), m.store.Image(), nil, s.Settings),
+	if fault := cmp.Or(checkSettings(m.live.View(), s.Settings),
 		m.live.View().CheckLocalRetention(nil, s.Settings)); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
 	partitions := cmp.Or(len(s.Assigned), s.Partitions)
-	if fault := checkSchemaSettings(m.live.View(), m.store.Image(), s.Name, partitions, s.Settings); fault != "" {
+	if fault := checkSchemaSettings(m.live.View(), s.Name, partitions, s.Settings); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
 

@@ -2,7 +2,6 @@ package topics
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 
@@ -14,9 +13,6 @@ const (
 	mirrorKey   = meta.MirrorSetting
 	cutoversKey = "mirror.cutovers"
 )
-
-// ErrCutoversUncounted reports that DeleteMirror cannot check its condition.
-var ErrCutoversUncounted = errors.New("a broker runs a release that does not count cutovers")
 
 // Mirrors reports whether a topic is a mirror topic in the newest metadata, which Topic.Mirror may lag. That metadata is
 // never older than the roles of the topic's partitions.
@@ -34,14 +30,9 @@ func countCutover(v *config.View, t *meta.Topic, next map[string]string) map[str
 }
 
 // DeleteMirror is Delete for a topic that has been a mirror topic ever since the caller read its number of cutovers.
-// Checking mirror.enable is not enough, because reversing a mirror sets it again. Errors: those of Delete, ErrPolicy
-// and ErrCutoversUncounted.
+// Checking mirror.enable is not enough, because reversing a mirror sets it again. Errors: those of Delete, and ErrPolicy.
 func (m *Manager) DeleteMirror(ctx context.Context, id meta.UUID, cutovers int64) error {
 	return m.deleteIf(ctx, id, func(t *meta.Topic) error {
-		// This check belongs in the condition, because only the image that the controller has locked is current.
-		if !hasTopicDefaults(m.store.Image()) {
-			return ErrCutoversUncounted
-		}
 		if v := m.live.View(); !v.Topic(t.Settings, mirrorKey).On || v.Topic(t.Settings, cutoversKey).Num != cutovers {
 			return fmt.Errorf("%w: %s has been cut over", ErrPolicy, t.Name)
 		}

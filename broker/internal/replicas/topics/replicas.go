@@ -114,9 +114,8 @@ func (r *localReplica) Verdict() reconcile.Verdict {
 }
 
 func (r *localReplica) Log() reconcile.LogState {
-	s, leader := logState(r.p), r.image.Registered[r.topic.Replicas.At(r.index).Leader]
-	s.Compact, s.OldLeader = r.topic.options.Compact, !sendsErased(leader)
-	s.Syncing, s.SameLeader = partition.Follower{Partition: r.p}.InitialSync()
+	s := logState(r.p)
+	s.Compact = r.topic.options.Compact
 	return s
 }
 

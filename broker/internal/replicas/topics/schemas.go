@@ -66,16 +66,13 @@ func schemaRulesOf(v *config.View, set map[string]string) SchemaRules {
 }
 
 // checkSchemaSettings returns what is wrong with a topic's settings for the schema registry, or "".
-func checkSchemaSettings(v *config.View, i *meta.Image, name string, partitions int, set map[string]string) string {
+func checkSchemaSettings(v *config.View, name string, partitions int, set map[string]string) string {
 	managed, rules := v.Topic(set, managedKey).On, schemaRulesOf(v, set)
 	if _, counts := set[takeoversKey]; counts && name != SchemasTopic {
 		return fmt.Sprintf("%s applies only to the topic %s", takeoversKey, SchemasTopic)
 	}
 	if !managed && !rules.Enabled() {
 		return ""
-	}
-	if fault := checkRegistry(i); fault != "" {
-		return fault
 	}
 	_, uncleanSet := set["unclean.leader.election.enable"]
 	switch {
@@ -98,12 +95,8 @@ func (m *Manager) EnsureSchemas(ctx context.Context) (*Topic, error) {
 	if t := m.Topic(SchemasTopic); t != nil {
 		return t, nil
 	}
-	managed := managedKey
-	if hasTopicDefaults(m.store.Image()) {
-		managed = meta.DefaultPrefix + managedKey
-	}
 	t, err := m.Create(ctx, Spec{Name: SchemasTopic, Internal: true, Partitions: 1, Settings: map[string]string{
-		managed: "true", "cleanup.policy": "compact", "segment.bytes": "104857600",
+		meta.DefaultPrefix + managedKey: "true", "cleanup.policy": "compact", "segment.bytes": "104857600",
 	}})
 	// The topic also exists if the creation failed because a concurrent request created it.
 	if other := m.Topic(SchemasTopic); other != nil {

@@ -34,7 +34,7 @@
 //	    Those that a reassignment is adding are copies of the leader, and have no vote.
 //	V4  It is replaced only while that majority leads and is in sync, and the ISR stays at min ISR without it.
 //	V5  A reassignment deletes a replica only after those that stay have read all their records and agree, with each other
-//	    and with the rest or its majority. Replicas of a release without digests are left out.
+//	    and with the rest or its majority.
 //	V6  A replica leaves the ISR only once the disk has space for both copies, and at most once a day while its broker runs.
 //	V7  An old copy is deleted only after more than half of the other replicas have read their records and agree, none
 //	    differs, and the leader has what the copy knows to be committed. If the broker is still a replica, its new log must

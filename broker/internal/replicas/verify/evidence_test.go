@@ -41,7 +41,7 @@ type pair struct {
 func newPair(t *testing.T, at meta.Replicas) *pair {
 	p := &pair{t: t, now: start, image: &meta.Image{}, leader: NewCore(1, 0, start), asker: NewCore(4, 0, start)}
 	for id := range int32(4) {
-		p.apply(meta.RegisterBroker(meta.Broker{ID: id + 1, Features: map[string]meta.Range{meta.ReplicaVerification: {Max: 1}}}))
+		p.apply(meta.RegisterBroker(meta.Broker{ID: id + 1}))
 	}
 	p.apply(meta.NewTopic(meta.UUID{1}, "t", nil, meta.Placement{Replicas: at})...)
 	return p

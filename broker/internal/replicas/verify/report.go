@@ -57,8 +57,7 @@ func (v *Verifier) report(now, since time.Time, topic *meta.Topic, n int32) (s s
 	return s, true
 }
 
-// reportVerified tells the controller which reassignments may complete, and repeats that until they have. A controller of an
-// older release rejects the call, and does not wait for it.
+// reportVerified tells the controller which reassignments may complete, and repeats that until they have.
 func (v *Verifier) reportVerified(ctx context.Context) {
 	for v.verifiedWake.wait(ctx, tickInterval) {
 		var all rpc.Verifications

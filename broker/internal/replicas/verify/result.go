@@ -77,7 +77,7 @@ func (r Result) Describe(at meta.Replicas) (result, detail string) {
 
 	absent := placement.Without(at.Brokers, slices.Concat(slices.Concat(r.Groups...), r.Corrupt, slices.Collect(maps.Keys(r.Failed)))...)
 	for _, id := range absent {
-		why := "runs an older release"
+		why := "was not compared"
 		if !slices.Contains(at.ISR, id) {
 			why = "is not in the ISR"
 		}

@@ -33,11 +33,11 @@ const (
 // they and the leader epoch stay the same.
 type members map[int32]int64
 
-// membersOf returns the in-sync replicas whose release computes digests.
+// membersOf returns the in-sync replicas.
 func membersOf(i *meta.Image, at meta.Replicas) members {
 	m := members{}
 	for _, id := range at.ISR {
-		if b := i.Registered[id]; computesDigests(b) {
+		if b := i.Registered[id]; b != nil {
 			m[id] = b.Epoch
 		}
 	}
@@ -140,8 +140,8 @@ func (t *task) request(now, since time.Time) {
 // answers reports whether the last awaited comparison began at or after a time.
 func (t *task) answers(since time.Time) bool { return t.last != nil && !t.last.began.Before(since) }
 
-// verified reports whether a reassignment may complete (V5). Replicas of an older release cannot be compared, and are
-// trusted. A difference without a majority blocks the reassignment even after one side has left the ISR.
+// verified reports whether a reassignment may complete (V5). A difference without a majority blocks the reassignment
+// even after one side has left the ISR.
 func (t *task) verified() bool {
 	return !t.reassigning.IsZero() && t.answers(t.reassigning) && (!t.differs || t.majority != nil) &&
 		t.last.AllowsRemoval(t.at, placement.Without(t.members.ids(), t.at.Removing...))

@@ -137,14 +137,13 @@ func TestDecisions(t *testing.T) {
 	})
 }
 
-// R5: a client gets the decisions of a user who has all rules of its groups. With IgnoreGroups it gets only its own.
+// R5: a client gets the decisions of a user who has all rules of its groups.
 func TestGroups(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rules := rapid.SliceOfN(rapid.Custom(randomRule), 0, 12).Draw(t, "rules")
 		groups := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "g", "h", "none", "*", "", "root"}), 0, 3).Draw(t, "groups")
-		o := Options{Super: []string{"Group:root"}, AllowIfNoACL: rapid.Bool().Draw(t, "allow if no ACL"),
-			IgnoreGroups: rapid.IntRange(0, 3).Draw(t, "ignore") == 3}
-		member := func(group string) bool { return !o.IgnoreGroups && group != "*" && slices.Contains(groups, group) }
+		o := Options{Super: []string{"Group:root"}, AllowIfNoACL: rapid.Bool().Draw(t, "allow if no ACL")}
+		member := func(group string) bool { return group != "*" && slices.Contains(groups, group) }
 		m := model{allowIfNoACL: o.AllowIfNoACL}
 		if member("root") {
 			m.super = []string{"User:a"}

@@ -11,15 +11,13 @@ import (
 type Options struct {
 	Super        []string // super users and their groups, which bypass all rules
 	AllowIfNoACL bool     // allow.everyone.if.no.acl.found
-	IgnoreGroups bool     // treat every client as a member of no group
 }
 
 // Set is a snapshot of all rules. It is safe for concurrent use.
 type Set struct {
-	index        Index
-	super        map[string]bool
-	withACL      *resources // resources that have a rule; nil unless AllowIfNoACL
-	ignoreGroups bool
+	index   Index
+	super   map[string]bool
+	withACL *resources // resources that have a rule; nil unless AllowIfNoACL
 
 	views sync.Map // viewKey to *View: at most one for each principal and host that rules name, and one for all others
 }
@@ -40,7 +38,7 @@ func New(rules iter.Seq[Rule], o Options) *Set {
 
 // Set makes a Set of the rules. Its cost does not depend on their number.
 func (x Index) Set(o Options) *Set {
-	s := &Set{index: x, super: map[string]bool{}, ignoreGroups: o.IgnoreGroups}
+	s := &Set{index: x, super: map[string]bool{}}
 	for _, p := range o.Super {
 		s.super[p] = true
 	}
@@ -102,7 +100,7 @@ func (s *Set) hasRules(principal string) bool { return s.index.byPrincipal.Get(p
 func (s *Set) principalsOf(groups []string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, name := range groups {
-			if !s.ignoreGroups && name != "" && name != Wildcard && !yield(GroupPrefix+name) {
+			if name != "" && name != Wildcard && !yield(GroupPrefix+name) {
 				return
 			}
 		}

@@ -23,7 +23,7 @@ type generation struct {
 	listed   bool      // the CA file still had ca after that, so its removal from the file ends the trust
 }
 
-// maxGenerations bounds the stored file and the guesses for brokers of older releases.
+// maxGenerations bounds the stored file.
 const maxGenerations = 4
 
 // end returns when the grace period of a replaced generation ends.

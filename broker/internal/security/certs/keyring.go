@@ -1,15 +1,12 @@
 package certs
 
 import (
-	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
 	"errors"
-	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,7 +19,6 @@ import (
 //   - A client lists the CAs that it trusts as ALPN protocols, which the server reads but never selects. TLS's own lists
 //     of CAs hold only subjects, and a renewed CA keeps its subject.
 //   - A client presents its certificate from the CA that has signed the server's.
-//   - Clients of older releases list nothing, so the server tries its certificates in turn for each of their hosts.
 //
 // It stores only the keys of replaced certificates, and only for the grace period (T5). It is safe for concurrent use.
 type Keyring struct {
@@ -33,9 +29,6 @@ type Keyring struct {
 	generations []generation
 	grace       Grace
 	unsaved     bool
-
-	guessMu sync.Mutex
-	guesses map[string]int // by host: how many of the server's certificates it has rejected
 }
 
 // keyringView is an immutable state of a Keyring.
@@ -74,7 +67,7 @@ var errCorruptKeyring = errors.New("it is corrupt")
 // argument of save in an earlier run, or nil. save must be durable, and gets nil when there is nothing to keep. If stored
 // is unusable, NewKeyring returns an error and a Keyring without it.
 func NewKeyring(id *Identity, stored []byte, save func([]byte) error) (k *Keyring, err error) {
-	k = &Keyring{save: save, unsaved: true, guesses: map[string]int{}}
+	k = &Keyring{save: save, unsaved: true}
 	k.view.Store(newKeyringView(id, nil, time.Time{}, 0))
 	if stored != nil {
 		k.generations, k.grace, err = decodeKeyring(stored, id.password)
@@ -160,7 +153,6 @@ func verifiedBy(chains [][]*x509.Certificate, ca *x509.Certificate) bool {
 const (
 	hintPrefix = "streambus-ca/" // of an ALPN protocol; brokers of different releases meet, so it never changes
 	maxHints   = 32
-	maxGuesses = 1024
 )
 
 // hint names a CA by its key. It only selects a certificate, so a collision cannot grant anything.
@@ -196,41 +188,13 @@ func (k *Keyring) Client(peers *Peers) *tls.Config {
 // require a client certificate.
 func (k *Keyring) Server(listener *tls.Config, peers *Peers) *tls.Config {
 	v, c := k.view.Load(), listener.Clone()
-	var accepted atomic.Bool // the client sends its certificate only after it has verified the server's
 	c.Certificates, c.ClientCAs = nil, v.pool
 	c.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		hinted := slices.ContainsFunc(hello.SupportedProtos, func(p string) bool { return strings.HasPrefix(p, hintPrefix) })
-		if !hinted && len(v.offers) > 1 {
-			// A running broker of an older release refuses to reload a new CA, so the first guess is the last one.
-			return &v.offers[(1+k.guess(hello, &accepted))%len(v.offers)].certificate, nil
-		}
 		i := slices.IndexFunc(v.offers, func(o offer) bool { return o.ca != nil && slices.Contains(hello.SupportedProtos, hint(o.ca)) })
 		return &v.offers[max(i, 0)].certificate, nil
 	}
 	c.VerifyConnection = func(s tls.ConnectionState) error { // runs after the chain is verified
-		accepted.Store(true)
 		return peers.Admit(s.PeerCertificates[0])
 	}
 	return c
-}
-
-// guess returns how many certificates the client's host has rejected, and counts one more if this handshake ends
-// before accepted is set.
-func (k *Keyring) guess(hello *tls.ClientHelloInfo, accepted *atomic.Bool) int {
-	host, _, _ := net.SplitHostPort(hello.Conn.RemoteAddr().String())
-	k.guessMu.Lock()
-	defer k.guessMu.Unlock()
-	rejected := k.guesses[host]
-	context.AfterFunc(hello.Context(), func() {
-		if accepted.Load() {
-			return
-		}
-		k.guessMu.Lock()
-		defer k.guessMu.Unlock()
-		if len(k.guesses) >= maxGuesses {
-			clear(k.guesses)
-		}
-		k.guesses[host] = rejected + 1
-	})
-	return rejected
 }

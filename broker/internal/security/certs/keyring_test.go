@@ -13,8 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 const testGrace = time.Hour
@@ -106,13 +104,13 @@ var (
 func (b *testBroker) client() *tls.Config { return b.Client(anyBroker) }
 func (b *testBroker) server() *tls.Config { return b.Server(b.id.Config(mutual), anyBroker) }
 
-// olderRelease is a broker without a Keyring.
-type olderRelease struct{ id *Identity }
+// plainPeer is a TLS peer without a Keyring.
+type plainPeer struct{ id *Identity }
 
-func (o olderRelease) client() *tls.Config {
+func (o plainPeer) client() *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{o.id.Certificate}, RootCAs: Pool(o.id.Trusted)}
 }
-func (o olderRelease) server() *tls.Config { return o.id.Config(mutual) }
+func (o plainPeer) server() *tls.Config { return o.id.Config(mutual) }
 
 // handshake connects two endpoints over loopback, and returns the server's view.
 func handshake(t *testing.T, from, to endpoint, version uint16) (*tls.ConnectionState, error) {
@@ -182,20 +180,6 @@ func TestReplacedCAKeepsBrokersConnected(t *testing.T) {
 	wantConnected(t, "an unrelated CA", switched, newTestBroker(t, brokerIdentity(t, third, third, old, next)), false)
 	if s, err := handshake(t, switched, stages["reloaded, restarted"], 0); err != nil || !verifiedBy(s.VerifiedChains, next.cert) {
 		t.Errorf("two brokers with the new files do not use them: %v", err)
-	}
-}
-
-func TestReplacedCAWithOlderRelease(t *testing.T) {
-	old, next := newCA(t, 10*testGrace), newCA(t, 10*testGrace)
-	before, after := brokerIdentity(t, old, old), brokerIdentity(t, next, next)
-	b := newTestBroker(t, before).reload(after)
-	wantConnected(t, "it still runs with the old files", b, olderRelease{before}, true)
-	for _, peer := range []olderRelease{{after}, {before}} {
-		testenv.Eventually(t, "the server guesses the peer's CA", func() bool {
-			_, err := handshake(t, peer, b, 0)
-			return err == nil
-		})
-		wantConnected(t, "after a guess", b, peer, true)
 	}
 }
 

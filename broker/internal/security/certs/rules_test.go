@@ -12,7 +12,7 @@ import (
 
 // mappingListener is a server that maps client certificates.
 type mappingListener struct {
-	olderRelease
+	plainPeer
 	rules Rules
 }
 
@@ -54,7 +54,7 @@ func TestAlternativeNamesAsPrincipals(t *testing.T) {
 			t.Fatal(err)
 		}
 		client := &Identity{Certificate: tls.Certificate{Certificate: [][]byte{leaf.cert.Raw}, PrivateKey: leaf.key}, Trusted: server.Trusted}
-		state, err := handshake(t, olderRelease{client}, mappingListener{olderRelease{server}, rules}, 0)
+		state, err := handshake(t, plainPeer{client}, mappingListener{plainPeer{server}, rules}, 0)
 		if tc.want == "" {
 			if err == nil || !strings.Contains(err.Error(), "no rule") || tc.commonName == "" && !strings.Contains(err.Error(), spiffe) {
 				t.Errorf("%s, CN %q: %v, want a refusal", tc.rules, tc.commonName, err)

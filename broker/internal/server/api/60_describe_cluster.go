@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
@@ -32,7 +31,6 @@ func describeCluster(r *request) (listen.Pending, error) {
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.metadata.controller()
 	brokers := r.s.metadata.brokers(r.id.Listener, req.IncludeFencedBrokers)
-	outdated := withoutRetryChecks(r.s.Store.Image())
 	for _, n := range brokers {
 		// Without a controller an unreachable broker cannot be fenced, so it is only reported as fenced.
 		if r.s.metadata.unreachable(n.id) {
@@ -42,7 +40,7 @@ func describeCluster(r *request) (listen.Pending, error) {
 			}
 		}
 		resp.Brokers = append(resp.Brokers, wire.DescribeClusterResponseBroker{BrokerID: n.id, Host: n.host,
-			Port: n.port, Rack: n.rack, IsFenced: n.fenced, ChecksRetries: req.ChecksRetries && !slices.Contains(outdated, n.id)})
+			Port: n.port, Rack: n.rack, IsFenced: n.fenced, ChecksRetries: req.ChecksRetries})
 	}
 
 	if req.IncludeClusterAuthorizedOperations {

@@ -39,10 +39,9 @@ type Authorizer struct {
 
 // aclSnapshot is one version of the ACLs.
 type aclSnapshot struct {
-	version       uint64 // starts at 1
-	rules         *meta.ACLs
-	ignoresGroups bool
-	set           *acl.Set
+	version uint64 // starts at 1
+	rules   *meta.ACLs
+	set     *acl.Set
 }
 
 // NewAuthorizer returns an Authorizer, which is usable after the first call of Follow.
@@ -50,12 +49,10 @@ func NewAuthorizer(o acl.Options) *Authorizer { return &Authorizer{options: o} }
 
 // Follow applies a new metadata image. Pass it to meta.Store.Watch.
 func (r *Authorizer) Follow(i *meta.Image) {
-	o := r.options
-	o.IgnoreGroups = len(withoutGroupACLs(i)) > 0
-	if old := r.current.Load(); old != nil && old.rules == i.ACLs && old.ignoresGroups == o.IgnoreGroups {
+	if old := r.current.Load(); old != nil && old.rules == i.ACLs {
 		return
 	}
-	n := &aclSnapshot{rules: i.ACLs, ignoresGroups: o.IgnoreGroups, version: 1, set: i.ACLs.Index().Set(o)}
+	n := &aclSnapshot{rules: i.ACLs, version: 1, set: i.ACLs.Index().Set(r.options)}
 	if old := r.current.Load(); old != nil {
 		n.version = old.version + 1
 	}

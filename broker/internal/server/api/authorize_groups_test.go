@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/security/acl"
 	"github.com/streambus/streambus/tools/testenv"
@@ -66,29 +65,5 @@ func TestGroupPermissions(t *testing.T) {
 				t.Errorf("the sample requests do not tell allow from deny: %+v", allowed)
 			}
 		})
-	}
-}
-
-// While a broker of an older release is registered, groups neither allow, deny nor make super users. Open connections
-// follow the change in both directions.
-func TestGroupsWaitForUpgrade(t *testing.T) {
-	f := newFixture(t)
-	write := permissions{topic(acl.Write)}
-	if err := f.Store.CreateACLs(t.Context(), slices.Concat(rulesOf("Group:team", acl.Allow, write),
-		rulesOf("User:intern", acl.Allow, write), rulesOf("Group:interns", acl.Deny, write))); err != nil {
-		t.Fatal(err)
-	}
-	upgraded := &meta.Broker{Features: map[string]meta.Range{meta.GroupACLs: {Max: 1}}}
-	rules := NewAuthorizer(acl.Options{Super: []string{"Group:admins"}})
-	f.Security.Authorizer = rules
-	rules.Follow(f.Store.Image())
-	team, admin, intern := f.member("a", "team"), f.member("b", "admins"), f.member("intern", "interns")
-	for _, second := range []*meta.Broker{{}, upgraded, {}} {
-		rules.Follow(&meta.Image{ACLs: f.Store.Image().ACLs, Registered: map[int32]*meta.Broker{1: upgraded, 2: second}})
-		for s, want := range map[*session]bool{team: second == upgraded, admin: second == upgraded, intern: second != upgraded} {
-			if s.caller.refreshACLs(); s.caller.allowed(acl.Write, acl.Topic, "orders") != want {
-				t.Errorf("upgraded: %t; a member of %v may write: %t", second == upgraded, s.caller.id.Groups, !want)
-			}
-		}
 	}
 }

@@ -155,7 +155,6 @@ var codes = []struct {
 	{errResourceTwice, wire.CodeInvalidRequest},
 	{errSettingTwice, wire.CodeInvalidRequest},
 	{errTopicTwice, wire.CodeInvalidRequest},
-	{topics.ErrCutoversUncounted, wire.CodeInvalidRequest},
 	{errNameOrID, wire.CodeInvalidRequest},
 	{errIsolation, wire.CodeInvalidRequest},
 	{errMirrored, wire.CodePolicyViolation},

@@ -23,6 +23,7 @@ var handledEarlier = map[string]string{
 	"engine.ErrNoIntactCopy":       "only a background repair meets it",
 	"engine.ErrNoRoomForCopy":      "only a background copy meets it",
 	"meta.ErrClustered":            "it fails the start",
+	"meta.ErrOldRelease":           "it stops the broker, or refuses a peer",
 	"quorum.ErrDiverged":           "it stops the broker",
 	"quorum.ErrLostEntries":        "it stops the broker",
 	"quorum.ErrNoMember":           "it fails the start",

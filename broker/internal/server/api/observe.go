@@ -99,8 +99,6 @@ func (o observer) Ask(ctx context.Context, broker int32, q *observe.Query) (*obs
 	body, err := o.s.Cluster.Peers.Observe(ctx, b, c.asForwarded(), query)
 	var remote *transport.RemoteError
 	switch {
-	case transport.IsUnknownCall(err):
-		return nil, errors.New("it runs an older release")
 	case errors.As(err, &remote):
 		return nil, errors.New(remote.Text)
 	case err != nil:

@@ -7,8 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 )
 
-// CallDisk asks a broker about its data directory, for the autopilot. A broker without the feature meta.AutopilotVersion
-// rejects it.
+// CallDisk asks a broker about its data directory, for the autopilot.
 const CallDisk int8 = 70 // DiskQuery -> Disk; any broker
 
 // CallHandover gives a broker a copy of the autopilot's clocks, or asks for its copy. Earlier releases reject it.

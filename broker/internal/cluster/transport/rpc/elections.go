@@ -5,7 +5,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// These calls are made only while all brokers have the capability meta.LogElections.
+// The calls of elections that compare logs.
 const (
 	CallSurvey int8 = 25 // Survey -> Logs; any broker
 	CallObject int8 = 26 // Objections -> Conflicts

@@ -40,14 +40,14 @@ type Greeting struct {
 	Index             uint64      `json:"Index"`   // of its metadata
 	ServerDirectories []meta.UUID `json:"Met"`     // the directories of all its bootstrap servers, once all have responded
 	Now               time.Time   `json:"Now"`     // its wall clock
-	QuorumGeneration  uint64      `json:"Era"`     // its quorum generation; older brokers omit it
+	QuorumGeneration  uint64      `json:"Era"`     // its quorum generation
 	HadLeader         bool        `json:"Led"`     // that generation has a leader, or had one recently
 
-	Incarnation meta.UUID `json:"Incarnation,omitzero"` // Broker.Life of the running process; older brokers omit it
-	Brokers     int       `json:"Brokers,omitzero"`     // how many are registered in its cluster; older brokers omit it
+	Incarnation meta.UUID `json:"Incarnation,omitzero"` // Broker.Life of the running process
+	Brokers     int       `json:"Brokers,omitzero"`     // how many are registered in its cluster
 	Member      string    `json:"Member,omitzero"`      // the address that it calls, if a broker of its cluster is registered there
-	Generation  int32     `json:"Generation,omitzero"`  // meta.Image.Generation; older brokers omit it
-	Steady      time.Time `json:"Steady,omitzero"`      // the time by which it expires data; older brokers omit it
+	Generation  int32     `json:"Generation,omitzero"`  // meta.Image.Generation
+	Steady      time.Time `json:"Steady,omitzero"`      // the time by which it expires data
 	Agreed      time.Time `json:"Agreed,omitzero"`      // the majority's time, if it knows that; older brokers omit it
 
 	ClockSkew time.Duration `json:"-"` // how far Now is ahead of the receiver's clock; the receiver computes it
@@ -93,11 +93,10 @@ type BrokerState struct {
 	Ready bool  `json:"Ready"` // it can lead; false: its disk is stalled
 	Leave bool  `json:"Leave"` // it requests a controlled shutdown
 
-	Exhausted bool `json:"Exhausted,omitzero"` // it is out of disk space or file descriptors; older brokers omit it
+	Exhausted bool `json:"Exhausted,omitzero"` // it is out of disk space or file descriptors
 	// Unreachable lists the unfenced brokers that the sender has failed to reach for a session timeout.
 	Unreachable []int32 `json:"Unreachable,omitzero"`
 
-	// Older brokers omit these.
 	Overflow int         `json:"Overflow,omitzero"` // see meta.Overflow
 	Corrupt  []Partition `json:"Corrupt,omitzero"`  // its corrupt replicas; MaxCorrupt of them mean that there may be more
 	Flushes  *Flushes    `json:"Flushes,omitzero"`  // only in the periodic report
@@ -153,11 +152,11 @@ type Caller struct {
 	Host      string `json:"Host"`
 	Listener  string `json:"Listener"`  // that the client connected to
 	Mechanism string `json:"Mechanism"` // that authenticated it
-	Broker    string `json:"Broker"`    // the ID of the forwarding broker; older brokers omit it and Mechanism
+	Broker    string `json:"Broker"`    // the ID of the forwarding broker
 	Super     bool   `json:"Super"`
-	Bound     bool   `json:"Bound"` // the forwarding broker enforces ACLs for this client; older brokers omit it
+	Bound     bool   `json:"Bound"` // the forwarding broker enforces ACLs for this client
 
-	Groups []string `json:"Groups,omitzero"` // from the client's token; they count once all brokers have meta.GroupACLs
+	Groups []string `json:"Groups,omitzero"` // from the client's token
 }
 
 // ProducerIDBlock is the half-open range of producer IDs that a broker may assign.
@@ -174,7 +173,7 @@ type TopicSpec struct {
 	Settings   map[string]string `json:"Settings"`
 	Internal   bool              `json:"Internal"`
 	Assigned   [][]int32         `json:"Assigned"`
-	Holder     string            `json:"Holder"` // empty from an older broker
+	Holder     string            `json:"Holder"`
 }
 
 // Leaderships lists partitions, each in one leader epoch.
@@ -198,8 +197,7 @@ type Resignation struct {
 	Node  int32       `json:"Node"`
 	Epoch int64       `json:"Epoch"` // broker epoch
 	All   Leaderships `json:"All"`
-	// Shut reports the replicas offline. An older controller ignores it, and lets the broker lead a partition that
-	// has no other eligible replica.
+	// Shut reports the replicas offline.
 	Shut bool `json:"Shut"`
 }
 

@@ -5,7 +5,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// The calls of a corrupt replica's repair. A broker of a release without them rejects them.
+// The calls of a corrupt replica's repair.
 const (
 	CallFetchRange     int8 = 40 // FetchRange -> record batches, or nothing; any broker
 	CallInspectReplica int8 = 41 // InspectReplica -> ReplicaReport; any broker

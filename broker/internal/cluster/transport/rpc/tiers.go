@@ -9,7 +9,7 @@ import (
 // CallCommitPointers commits uploads and deletions of tiered partitions.
 const CallCommitPointers int8 = 22 // PointerCommits -> PointerResults
 
-// Any broker handles these calls. One of an older release rejects them, which the caller must tolerate.
+// Any broker handles these calls.
 const (
 	CallSuspectObjects int8 = 33 // ObjectNames -> Empty; the leaders of the objects' partitions check them
 	CallLocalOffsets   int8 = 34 // TierPartition -> LocalOffsets; the partition's leader

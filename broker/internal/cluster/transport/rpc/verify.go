@@ -5,7 +5,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// The calls of replica verification. A broker without the capability meta.ReplicaVerification rejects them.
+// The calls of replica verification.
 const (
 	CallDigest     int8 = 50 // DigestRequest -> Digest; any broker
 	CallDifference int8 = 51 // Difference -> Empty; any broker

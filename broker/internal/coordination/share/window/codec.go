@@ -22,7 +22,7 @@ import (
 //
 // due is in Unix milliseconds, as the difference to the previous due. An Acquired run is stored as Available, with the
 // count that it had before. An ordered window adds the end of the lock as its due, so that a leader of any release
-// holds the record and its key until then. Earlier releases cannot read formatBacklogs; see Policy.DeferFrom.
+// holds the record and its key until then.
 const (
 	formatRuns     = 0
 	formatBacklogs = 1

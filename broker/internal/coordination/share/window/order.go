@@ -54,13 +54,13 @@ func newIndex(start batch.Offset) *index {
 		backlogs: map[uint64]*backlog{}, totals: noBacklogs}
 }
 
-// Configure applies Policy.Ordered and Policy.DeferFrom. Locks survive every change. While the window is Restoring, it
+// Configure applies Policy.Ordered. Locks survive every change. While the window is Restoring, it
 // stays as it is.
 func (w *Window) Configure(p *Policy) {
 	if w.Restoring() {
 		return
 	}
-	if w.Ordered() && len(w.index.backlogs) > 0 && (!p.Ordered || p.DeferFrom == 0) {
+	if w.Ordered() && len(w.index.backlogs) > 0 && !p.Ordered {
 		w.dissolveBacklogs()
 	}
 	if p.Ordered == w.Ordered() {

@@ -74,7 +74,7 @@ func TestOrderAgainstModel(t *testing.T) {
 		m.w.Configure(&m.p)
 		steps := []func(){m.append, m.scan, m.scan, m.fetch, m.fetch, m.acknowledge, m.acknowledge, m.acknowledge, m.save, m.commit, m.tick,
 			m.fetch, m.save, m.commit}
-		faults := []func(){m.crash, m.transfer, m.trim, m.compact, m.switchOrder, m.switchRelease, m.compare, m.compare}
+		faults := []func(){m.crash, m.transfer, m.trim, m.compact, m.switchOrder, m.compare, m.compare}
 		for range 300 {
 			if m.rng.IntN(8) > 0 {
 				steps[m.rng.IntN(len(steps))]()
@@ -341,15 +341,6 @@ func (m *orderModel) switchOrder() {
 	m.w.Configure(&off)
 	m.fetch()
 	m.w.Configure(&m.p)
-}
-
-// switchRelease lets a broker of an earlier release join or leave. It must be able to read the state.
-func (m *orderModel) switchRelease() {
-	m.p.DeferFrom = m.rng.Int64N(3)
-	m.w.Configure(&m.p)
-	if runs := m.w.Encode(); m.p.DeferFrom == 0 && !m.w.Restoring() && len(runs) > 0 && runs[0] != formatRuns {
-		m.violation("the format: %x", runs)
-	}
 }
 
 // compare scans all it can. Then the ready offsets must be those that follow from the log and the states

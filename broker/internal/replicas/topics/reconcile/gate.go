@@ -79,7 +79,6 @@ const (
 	Outvoted
 	Stale
 	Voided
-	Unsynced
 	Corrupt
 	BehindBucket
 	Redownloaded
@@ -145,12 +144,6 @@ var rules = [...]rule{
 	Voided: {"it lacks records in favor of later ones, which an unclean election may have voided", outOfSync, false,
 		func(f facts) bool {
 			return f.newLeader && f.compacted() && f.Erased.Compacted > f.End && f.Erased.Source.Epoch < decisions.LastUnclean(f.at.Epoch)
-		}},
-	// Until the other replicas knew that they had to wait for this one, each removed tombstones and markers on its own
-	// schedule. So it may lack one that its previous leader had yet to send, and that this leader has removed.
-	Unsynced: {"its initial sync was interrupted, and its new leader's release does not record what compaction has removed", outOfSync, false,
-		func(f facts) bool {
-			return f.newLeader && f.OldLeader && f.compacted() && !f.SameLeader && (f.Syncing || slices.Contains(f.at.Adding, f.node))
 		}},
 	Corrupt: {"it is corrupt", outOfSync, false,
 		func(f facts) bool { return f.newLeader && f.verdict.Cause == Corrupt && f.Corrupt }},

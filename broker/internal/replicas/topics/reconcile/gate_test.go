@@ -86,22 +86,18 @@ func TestGate(t *testing.T) {
 		copy         engine.CopyState
 		evenEligible bool
 	}{
-		"abandoned":                     {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, engine.KeptCopy, false},
-		"diverged":                      {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, engine.KeptCopy, true},
-		"diverged and corrupt":          {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt}, Diverged, engine.KeptCopy, true},
-		"outvoted":                      {LogState{Open: true}, Verdict{Cause: Outvoted}, Outvoted, engine.KeptCopy, false},
-		"stale":                         {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, engine.PendingCopy, true},
-		"stale and corrupt":             {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt}, Stale, engine.PendingCopy, true},
-		"voided, with compaction off":   {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, engine.PendingCopy, false},
-		"unsynced under an old leader":  {LogState{Open: true, Compact: true, Syncing: true, OldLeader: true}, Verdict{}, Unsynced, engine.PendingCopy, false},
-		"corrupt":                       {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
-		"it does not open":              {LogState{}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
-		"likewise, without a verdict":   {log: LogState{}},
-		"corrupt, without a verdict":    {log: LogState{Open: true, Corrupt: true}},
-		"repaired since the verdict":    {log: LogState{Open: true}, verdict: Verdict{Cause: Corrupt}},
-		"unsynced":                      {log: LogState{Open: true, Compact: true, Syncing: true}},
-		"unsynced under its old leader": {log: LogState{Open: true, Compact: true, Syncing: true, OldLeader: true, SameLeader: true}},
-		"unsynced, but not compacted":   {log: LogState{Open: true, Syncing: true, OldLeader: true}},
+		"abandoned":                   {LogState{Open: true}, Verdict{Cause: Abandoned}, Abandoned, engine.KeptCopy, false},
+		"diverged":                    {LogState{Open: true, Diverged: true}, Verdict{}, Diverged, engine.KeptCopy, true},
+		"diverged and corrupt":        {LogState{Open: true, Diverged: true, Corrupt: true}, Verdict{Cause: Corrupt}, Diverged, engine.KeptCopy, true},
+		"outvoted":                    {LogState{Open: true}, Verdict{Cause: Outvoted}, Outvoted, engine.KeptCopy, false},
+		"stale":                       {LogState{Open: true, Erased: engine.Erased{Stale: true}}, Verdict{}, Stale, engine.PendingCopy, true},
+		"stale and corrupt":           {LogState{Open: true, Corrupt: true, Erased: engine.Erased{Stale: true}}, Verdict{Cause: Corrupt}, Stale, engine.PendingCopy, true},
+		"voided, with compaction off": {LogState{Open: true, Erased: gaps}, Verdict{}, Voided, engine.PendingCopy, false},
+		"corrupt":                     {LogState{Open: true, Corrupt: true}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
+		"it does not open":            {LogState{}, Verdict{Cause: Corrupt}, Corrupt, engine.PendingCopy, false},
+		"likewise, without a verdict": {log: LogState{}},
+		"corrupt, without a verdict":  {log: LogState{Open: true, Corrupt: true}},
+		"repaired since the verdict":  {log: LogState{Open: true}, verdict: Verdict{Cause: Corrupt}},
 		"copied since the unclean election": {log: LogState{Open: true,
 			Erased: engine.Erased{Offsets: gaps.Offsets, Source: engine.ErasedSource{Epoch: afterUnclean}}}},
 	} {
@@ -141,13 +137,6 @@ func TestEmptyLogNeedsNoEvidence(t *testing.T) {
 	r := replicaWith(LogState{Open: true, Start: 50}, Verdict{})
 	if _, _ = Partition(r, 1, standings["unassigned"], 1, nil); len(r.removed) != 1 || r.removed[0].Copy != engine.NoCopy {
 		t.Errorf("%+v", r.removed)
-	}
-}
-
-// A replica that has never been in the ISR, as on a demoted broker, is as good a leader as its records make it.
-func TestInitialSyncIsNoState(t *testing.T) {
-	if got := (LogState{Open: true, Compact: true, Syncing: true, End: 50}).State(); got != Intact {
-		t.Errorf("it is %v", got)
 	}
 }
 

@@ -17,9 +17,6 @@ type LogState struct {
 	Diverged   bool // see engine.Engine.MarkDiverged
 	Erased     engine.Erased
 	Compact    bool // its topic's cleanup.policy includes compact
-
-	OldLeader           bool // its leader's release does not send engine.Erased
-	Syncing, SameLeader bool // see partition.Follower.InitialSync
 }
 
 // compacted reports whether the log has records, and may lack some because of a compaction. The topic's policy may have
