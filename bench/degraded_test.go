@@ -134,7 +134,8 @@ func (c *trio) steady(ctx context.Context, b *testing.B) <-chan time.Duration {
 				<-ticker.C
 				began := time.Now()
 				c.client.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(n % 12), Value: make([]byte, 200)}, func(_ *kgo.Record, err error) {
-					if s.latencies[n] = time.Since(began); err != nil && ctx.Err() == nil {
+					s.latencies[n] = time.Since(began)
+					if err != nil && ctx.Err() == nil {
 						b.Error(err)
 					}
 					s.acked.Done()

@@ -28,7 +28,8 @@ func (b *Broker) createBootstrapTopics(ctx context.Context, handlers *api.Server
 			return err == nil
 		})
 	}
-	if attempt(ctx); retry && len(pending) > 0 {
+	attempt(ctx)
+	if retry && len(pending) > 0 {
 		b.tasks.EveryWithContext(bootstrapTopicsInterval, attempt)
 	}
 }

@@ -70,7 +70,8 @@ func isLocal(host string) bool { return host == "localhost" || net.ParseIP(host)
 // the other names in a compose file resolve only in its containers.
 func consoleURL(c *config.Config, port int) string {
 	e, _, _ := c.Web()
-	if e.Port = port; e.Wildcard() {
+	e.Port = port
+	if e.Wildcard() {
 		i := slices.IndexFunc(c.Listeners(), func(l config.Listener) bool { return isLocal(l.Advertised.Host) })
 		e.Host = c.Listeners()[max(i, 0)].AdvertisedHost()
 	}

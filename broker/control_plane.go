@@ -61,7 +61,8 @@ func (o *membership) tellOthers(ctx context.Context, call int8, requests []rpc.M
 		for _, request := range requests {
 			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			_, err := o.cluster.Peers.Call(ctx, other, call, request)
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				break
 			}
 		}

@@ -77,7 +77,8 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 	}
 	for _, check := range checks {
 		warning, failed := check(c)
-		if err = errors.Join(err, failed); warning != "" {
+		err = errors.Join(err, failed)
+		if warning != "" {
 			warnings = append(warnings, warning)
 		}
 	}

@@ -131,7 +131,8 @@ func (d *listeners) listen(l config.Listener) (net.Listener, error) {
 func (d *listeners) flagWith(moved config.Listener, address string) string {
 	all := make([]string, len(d.configured))
 	for i, l := range d.configured {
-		if all[i] = l.Name + "://" + l.Bind.Addr(); l.Name == moved.Name {
+		all[i] = l.Name + "://" + l.Bind.Addr()
+		if l.Name == moved.Name {
 			all[i] = l.Name + "://" + address
 		}
 	}

@@ -68,7 +68,8 @@ func (o *membership) highWatermarks(ctx context.Context, leader int32, of []grou
 	all := make([]batch.Offset, len(of))
 	for i, at := range of {
 		end, ok := found[at]
-		if all[i] = end; !ok {
+		all[i] = end
+		if !ok {
 			all[i] = batch.NoOffset
 		}
 	}

@@ -108,7 +108,8 @@ dependencies:
 				wantIn(t, []any{o.at("spec", "selector"), o.at("spec", "podSelector")}, "map[app.kubernetes.io/name:"+cluster+"]")
 			}
 		}
-		if slices.Sort(clusters); !slices.Equal(clusters, names) {
+		slices.Sort(clusters)
+		if !slices.Equal(clusters, names) {
 			t.Errorf("%s: the clusters are %v, want %v", set, clusters, names)
 		}
 	}

@@ -61,7 +61,8 @@ func TestManifestIsTheChartsDefault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want = manifestHeader + want; *rewrite {
+	want = manifestHeader + want
+	if *rewrite {
 		if err := os.WriteFile("kubernetes.yaml", []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}

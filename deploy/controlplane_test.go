@@ -124,7 +124,8 @@ func (c *controlPlane) call(method, path, body string, result any) error {
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+apiToken)
-	if req.Header.Set("Content-Type", "application/json"); method == "PATCH" {
+	req.Header.Set("Content-Type", "application/json")
+	if method == "PATCH" {
 		req.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	resp, err := c.client.Do(req)

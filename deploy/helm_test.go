@@ -51,7 +51,8 @@ func TestChartOnKubernetes(t *testing.T) {
 	} {
 		began := time.Now()
 		l.more()
-		if step.run(r, l); t.Failed() {
+		step.run(r, l)
+		if t.Failed() {
 			t.Fatalf("%s has failed", step.name)
 		}
 		t.Logf("%s: %v; the slowest write so far took %v", step.name, time.Since(began).Round(time.Second), l.slowest())
@@ -82,7 +83,8 @@ func isolated(t *testing.T) bool {
 			os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=30m")
 		cmd.Env = append(os.Environ(), marker+"=1", "TEST_BIN="+filepath.Dir(testenv.Program(t, "streambus")))
 		out, err := cmd.CombinedOutput()
-		if t.Logf("\n%s", strings.ReplaceAll("\n"+string(out), "\n", "\n| ")); err != nil {
+		t.Logf("\n%s", strings.ReplaceAll("\n"+string(out), "\n", "\n| "))
+		if err != nil {
 			t.Error(err)
 		}
 		return false
@@ -214,7 +216,8 @@ func (r *release) checkHeldBack(name string, l *load, stop func()) {
 	testenv.Eventually(r.t, "the hook of "+name+" waits", func() bool {
 		return r.process(name) != before || strings.Contains(r.log(name + "-preStop")[logged:], "fewer in-sync replicas")
 	})
-	if l.more(); r.process(name) != before {
+	l.more()
+	if r.process(name) != before {
 		r.t.Fatalf("%s was stopped", name)
 	}
 }

@@ -185,7 +185,8 @@ func (k *kubelet) probe(ctx context.Context, p pod, ip string, exited <-chan err
 		}
 		ready := "False"
 		if resp, err := client.Get("http://" + ip + ":9644" + p.Spec.Containers[0].ReadinessProbe.HTTPGet.Path); err == nil {
-			if _ = resp.Body.Close(); resp.StatusCode == http.StatusOK {
+			_ = resp.Body.Close()
+			if resp.StatusCode == http.StatusOK {
 				ready = "True"
 			}
 		}

@@ -157,7 +157,8 @@ func (b *block) applyDirective(text string) error {
 		case "stop":
 			b.stop = true
 		case "needs", "prints":
-			if i++; i == len(words) {
+			i++
+			if i == len(words) {
 				return errors.New(words[i-1] + " needs an argument")
 			}
 			if words[i-1] == "prints" {
@@ -168,7 +169,8 @@ func (b *block) applyDirective(text string) error {
 				return fmt.Errorf("unknown program %q", b.needs)
 			}
 		case "exit":
-			if i++; i == len(words) {
+			i++
+			if i == len(words) {
 				return errors.New("exit needs a code")
 			}
 			for code := range strings.SplitSeq(words[i], ",") {

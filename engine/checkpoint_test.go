@@ -219,7 +219,8 @@ func TestAmendedCheckpoint(t *testing.T) {
 	outdated := read(x.mem, amendment)
 	for name, content := range map[string][]byte{"missing": nil, "short": outdated[:len(outdated)-1], "foreign": new(commit.Checkpoint).Append(nil)} {
 		d := crashed(x.mem, 1)
-		if must(t, d.Remove(amendment)); content != nil {
+		must(t, d.Remove(amendment))
+		if content != nil {
 			must(t, disk.ReplaceFile(d, amendment, content))
 		}
 		if intact, err := CheckpointIntact(d, "/d"); intact || len(corruptions(t, d)) == 0 {

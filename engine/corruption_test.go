@@ -138,7 +138,8 @@ func (c copyOf) mustStopAtDamage(t *testing.T, maxBytes int) {
 		if err == nil {
 			got, err = span.AppendTo(got)
 		}
-		if span.Release(); err != nil || span.Next() <= from || !bytes.HasPrefix(c.want, got) {
+		span.Release()
+		if err != nil || span.Next() <= from || !bytes.HasPrefix(c.want, got) {
 			t.Fatalf("the read at offset %d returned wrong bytes, or none: %v", from, err)
 		}
 		from = span.Next()
@@ -435,7 +436,8 @@ func TestCorruptOffsetBehindCorruptRecordsIsNotServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	span, err := l.Read(2, 12, 1)
-	if span.Release(); !errors.Is(err, ErrCorrupt) {
+	span.Release()
+	if !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a batch with a changed header was served: %v", err)
 	}
 }

@@ -85,15 +85,18 @@ func TestOneLogCannotTakeAllDescriptors(t *testing.T) {
 			}
 			limit(40)
 			hasty, hurry := write("hasty-0", lo)
-			if hurry(100); hasty.Segments() != 36 || hasty.EndOffset() != 100 {
+			hurry(100)
+			if hasty.Segments() != 36 || hasty.EndOffset() != 100 {
 				t.Errorf("%s: %d segments with %d records", name, hasty.Segments(), hasty.EndOffset())
 			}
 			shop, sell := write("shop-0", LogOptions{SegmentBytes: 1})
-			if sell(3); shop.Segments() != 3 {
+			sell(3)
+			if shop.Segments() != 3 {
 				t.Errorf("%s: another log has %d segments", name, shop.Segments())
 			}
 			limit(1000)
-			if hurry(10); hasty.Segments() < 46 {
+			hurry(10)
+			if hasty.Segments() < 46 {
 				t.Errorf("%s: %d segments with enough descriptors", name, hasty.Segments())
 			}
 		})
@@ -123,7 +126,8 @@ func fillLog(t *testing.T, l *Log, keys int) {
 	t.Helper()
 	for i := 0; ; i++ {
 		_, err := l.Append(keyed(fmt.Sprint(i%keys), strings.Repeat("x", 30_000), time.Now().UnixMilli()), 0, nil)
-		if synctest.Wait(); errors.Is(err, ErrFull) {
+		synctest.Wait()
+		if errors.Is(err, ErrFull) {
 			return
 		}
 		must(t, err)
@@ -142,7 +146,8 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 			{mustLog(t, e, "offsets-0", LogOptions{Reserve: true, Preallocate: true}), testReserve / 2},
 			{mustLog(t, e, "metadata-0", LogOptions{Reserve: true, Metadata: true}), testReserve / 16},
 		} {
-			if fillLog(t, x.log, 1); free() < x.floor-disk.PageSize || free() > x.floor+minStep {
+			fillLog(t, x.log, 1)
+			if free() < x.floor-disk.PageSize || free() > x.floor+minStep {
 				t.Errorf("%s stops with %d bytes free, want %d", x.log.Name(), free(), x.floor)
 			}
 		}
@@ -170,7 +175,8 @@ func TestRetentionOnADiskThatAnotherProgramHasFilled(t *testing.T) {
 		for _, l := range logs {
 			taken += free()
 			must(t, other.Allocate(taken))
-			if time.Sleep(2 * time.Hour); l.SizeBytes() != 0 || free() < 30_000 {
+			time.Sleep(2 * time.Hour)
+			if l.SizeBytes() != 0 || free() < 30_000 {
 				t.Fatalf("after retention, %s has %d bytes, and %d are free", l.Name(), l.SizeBytes(), free())
 			}
 		}
@@ -202,7 +208,8 @@ func TestCommitLogLeavesTheReserve(t *testing.T) {
 		l := mustLog(t, e, "t-0", LogOptions{})
 		for range 3 * file / disk.PageSize { // a frame takes at least a page
 			_, err := l.Append(keyed("k", "v", 1), 0, nil)
-			if must(t, err); free() < testReserve {
+			must(t, err)
+			if free() < testReserve {
 				t.Fatalf("%d bytes are free", free())
 			}
 		}
@@ -230,7 +237,8 @@ func TestSealWaitsForSpace(t *testing.T) {
 		if sealed() {
 			t.Errorf("sealed with %d bytes free", free())
 		}
-		if must(t, e.o.FS.Remove(ballast)); !sealed() {
+		must(t, e.o.FS.Remove(ballast))
+		if !sealed() {
 			t.Errorf("not sealed with %d bytes free", free())
 		}
 	})
@@ -354,7 +362,8 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 			return nil
 		}
 		err := <-l.change
-		if l.change = nil; err != nil && !errors.Is(err, ErrFull) {
+		l.change = nil
+		if err != nil && !errors.Is(err, ErrFull) {
 			return fmt.Errorf("SetOptions: %w", err)
 		}
 		return nil

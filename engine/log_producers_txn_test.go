@@ -327,7 +327,8 @@ func (s *txnHistory) append() error {
 	case n < 3:
 		b = makeBatch("none", len(records), 1000)
 	case n < 5 && !c.maybe: // outside of a transaction
-		if b = c.data(id, false, records...); c.open {
+		b = c.data(id, false, records...)
+		if c.open {
 			want = ErrInvalidTxnState
 		} else {
 			c.seq = b.LastSequence().Add(1)

@@ -111,7 +111,8 @@ func (c *coldLog) readTo(t *testing.T, from, end batch.Offset, maxBytes int) err
 		}
 		err = c.wrong(s, from, end, maxBytes)
 		from = s.Next()
-		if s.Release(); err != nil {
+		s.Release()
+		if err != nil {
 			t.Error(err)
 			return nil
 		}
@@ -167,7 +168,8 @@ func TestColdReadsReturnWhatWasWritten(t *testing.T) {
 			})
 		}
 		readers.Wait()
-		if must(t, e.Close()); e.reader.Used() != 0 {
+		must(t, e.Close())
+		if e.reader.Used() != 0 {
 			t.Errorf("%d bytes of loads are left", e.reader.Used())
 		}
 	})
@@ -183,7 +185,8 @@ func TestColdReadOfDirtyPages(t *testing.T) {
 		s, err := c.Read(0, c.EndOffset(), 1<<20)
 		must(t, err)
 		defer s.Release()
-		if must(t, c.wrong(s, 0, c.EndOffset(), 1<<20)); s.Next() != c.EndOffset() || s.Cold() && s.Buffers() == nil {
+		must(t, c.wrong(s, 0, c.EndOffset(), 1<<20))
+		if s.Next() != c.EndOffset() || s.Cold() && s.Buffers() == nil {
 			t.Errorf("the read ends at offset %d of %d, or it fell back to the page cache", s.Next(), c.EndOffset())
 		}
 	})
@@ -293,7 +296,8 @@ func newStalling() *stalling {
 	s := &stalling{resume: make(chan struct{})}
 	s.FS = disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 		if op == "read" && path.Ext(name) == segment.Suffix {
-			if s.reads.Add(1); s.left.Add(-1) >= 0 {
+			s.reads.Add(1)
+			if s.left.Add(-1) >= 0 {
 				<-s.resume
 			}
 		}
@@ -319,7 +323,8 @@ func TestColdReadsOverlapAndAreReadOnce(t *testing.T) {
 		for _, c := range logs {
 			c.Prefetch(0, 8, 150_000) // two batches, because the first has no index entry
 		}
-		if synctest.Wait(); d.reads.Load() != 8 {
+		synctest.Wait()
+		if d.reads.Load() != 8 {
 			t.Errorf("%d reads are in flight for 8 logs", d.reads.Load())
 		}
 		close(d.resume)
@@ -329,7 +334,8 @@ func TestColdReadsOverlapAndAreReadOnce(t *testing.T) {
 				must(t, errors.Join(err, c.wrong(s, batch.Offset(2*round), 8, 150_000)))
 				s.Release()
 			}
-			if synctest.Wait(); d.reads.Load() != 8*min(round+1, 2) {
+			synctest.Wait()
+			if d.reads.Load() != 8*min(round+1, 2) {
 				t.Errorf("%d reads after round %d, want one for each log, and then one that reads ahead", d.reads.Load(), round)
 			}
 		}
@@ -344,12 +350,14 @@ func TestColdReadsYieldToAppends(t *testing.T) {
 		c := newColdLog(t, e, "t-0", LogOptions{}, slices.Repeat([]int{500_000}, 12)...)
 		d.stall(math.MaxInt64)
 		c.Prefetch(0, 24, 8<<20)
-		if synctest.Wait(); d.reads.Load() > 6 {
+		synctest.Wait()
+		if d.reads.Load() > 6 {
 			t.Errorf("%d reads of 12 are in flight just after an append", d.reads.Load())
 		}
 		time.Sleep(time.Second)
 		c.Prefetch(0, 24, 8<<20)
-		if synctest.Wait(); d.reads.Load() < 12 {
+		synctest.Wait()
+		if d.reads.Load() < 12 {
 			t.Errorf("%d reads of 12 are in flight without appends", d.reads.Load())
 		}
 		close(d.resume)
@@ -410,7 +418,8 @@ func TestReadersOfManyLogsLeaveMemoryForTheNextRead(t *testing.T) {
 				s.Release()
 			}
 		}
-		if synctest.Wait(); e.reader.Used() != 0 {
+		synctest.Wait()
+		if e.reader.Used() != 0 {
 			t.Errorf("readers that have caught up hold %d bytes", e.reader.Used())
 		}
 		must(t, e.Close())

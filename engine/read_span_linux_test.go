@@ -40,7 +40,8 @@ func TestLentBytesSurviveTheCache(t *testing.T) {
 	vec.SetLen(span.Size())
 	n, err := unix.Vmsplice(int(pipe.Fd()), []unix.Iovec{vec}, unix.SPLICE_F_NONBLOCK)
 	span.Release()
-	if must(t, pipe.Close()); err != nil {
+	must(t, pipe.Close())
+	if err != nil {
 		t.Skip("the kernel refuses vmsplice:", err)
 	}
 	appendLarge(t, l, w, 50)
@@ -63,7 +64,8 @@ func TestLoansAreBounded(t *testing.T) {
 			span, err := l.Read(from, l.EndOffset(), 1<<20)
 			must(t, err)
 			end, at = span.Loan(), &span.Buffers()[0][0]
-			if span.Release(); end != nil {
+			span.Release()
+			if end != nil {
 				break
 			}
 		}
@@ -73,7 +75,8 @@ func TestLoansAreBounded(t *testing.T) {
 	lent := map[*byte]bool{}
 	for range 50 {
 		if end, at := lend(); end != nil {
-			if ends = append(ends, end); lent[at] {
+			ends = append(ends, end)
+			if lent[at] {
 				t.Fatal("memory on loan has been reused")
 			}
 			lent[at] = true

@@ -551,7 +551,8 @@ func TestGiveUpAMissingEnd(t *testing.T) {
 					must(t, e.Close())
 				}
 				after := crashed(mem, 1)
-				if must(t, after.Remove(l.dir.File(9))); c.cut {
+				must(t, after.Remove(l.dir.File(9)))
+				if c.cut {
 					must(t, disk.ReplaceFile(after, l.dir.File(9), batches[9], batches[10][:300]))
 				}
 				if got := verdictOf(t, after, "/d/t-0"); got != "D offline" {

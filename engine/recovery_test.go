@@ -109,7 +109,8 @@ func noSpaceToSetAside(fs disk.FS) disk.FS {
 	writes := 0
 	return disk.Inject(fs, func(op disk.Op, name string) error {
 		if op == "write" && strings.Contains(name, logdir.SetAsideDir) {
-			if writes++; writes > 1 {
+			writes++
+			if writes > 1 {
 				return syscall.ENOSPC
 			}
 		}
@@ -283,7 +284,8 @@ func TestPlacedBatchesThatNoFrameLists(t *testing.T) {
 				t.Fatalf("without space for the copy, the start returns %v", err)
 			}
 			full = crashed(full, 0)
-			if restart(t, full); !bytes.Equal(filesBelow(full, "/d/set-aside"), filesBelow(fs, "/d/set-aside")) {
+			restart(t, full)
+			if !bytes.Equal(filesBelow(full, "/d/set-aside"), filesBelow(fs, "/d/set-aside")) {
 				t.Error("once there is space, the bytes are not set aside exactly once")
 			}
 		})
@@ -342,7 +344,8 @@ func TestSalvageOfTheCommitLog(t *testing.T) {
 				other := mustLog(t, e, "other-0", LogOptions{Observer: w})
 				_, batches = numbered(t, e, "t-0", 500, LogOptions{SegmentBytes: c.segment})
 				appendAll(t, other, w, makeBatch("after the damage", 1, 0))
-				if damaged = crashed(mem, 0); c.written {
+				damaged = crashed(mem, 0)
+				if c.written {
 					time.Sleep(5 * time.Second)
 					damaged = crashed(mem, 1)
 				}
@@ -540,13 +543,15 @@ func TestOfflineLogKeepsTheRecordsOfItsFrames(t *testing.T) {
 		lost := crashed(mem, 0)
 		must(t, logdir.In(lost, "/d", "t-0").Delete())
 		full := crashed(lost, 1)
-		if restart(t, lost); !bytes.Equal(filesBelow(lost, "/d/set-aside"), all) {
+		restart(t, lost)
+		if !bytes.Equal(filesBelow(lost, "/d/set-aside"), all) {
 			t.Error("the batches of the log without a directory are not set aside")
 		}
 		if _, err := Open(t.Context(), smallOptions(noSpaceToSetAside(full), "/d")); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatalf("without space for the copy, the start returns %v", err)
 		}
-		if restart(t, full); !bytes.Equal(filesBelow(full, "/d/set-aside"), all) {
+		restart(t, full)
+		if !bytes.Equal(filesBelow(full, "/d/set-aside"), all) {
 			t.Error("once there is space, the batches are not set aside exactly once")
 		}
 	})

@@ -251,7 +251,8 @@ func TestDigestsAgreeWhateverTheCleanerDoes(t *testing.T) {
 			for range 25 {
 				h.write()
 				r, other := h.replicas[h.rng.IntN(3)], h.replicas[h.rng.IntN(3)]
-				if h.disturb(r); h.rng.IntN(6) == 0 {
+				h.disturb(r)
+				if h.rng.IntN(6) == 0 {
 					h.copyFrom(other.Log, r, r.e)
 				}
 				h.compare()

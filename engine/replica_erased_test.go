@@ -383,7 +383,8 @@ func TestStaleCopyIsDeletedInSteps(t *testing.T) {
 	must(t, x.startOver(1))
 	x.fill()
 	x.deletePending()
-	if x.awaitDeletions(); steps.Load() == 0 || len(copiesAside(x.e.o.FS)) > 0 {
+	x.awaitDeletions()
+	if steps.Load() == 0 || len(copiesAside(x.e.o.FS)) > 0 {
 		t.Errorf("%d steps; bytes set aside: %v", steps.Load(), copiesAside(x.e.o.FS))
 	}
 }
@@ -413,12 +414,14 @@ func TestDivergedMark(t *testing.T) {
 			t.Fatalf("%s: after a power cut, the mark is lost or the log is short: %+v", name, x.record())
 		}
 		c.finish(x)
-		if x.restart(); x.l.Diverged() || x.record().Short(x.l.EndOffset()) != c.short {
+		x.restart()
+		if x.l.Diverged() || x.record().Short(x.l.EndOffset()) != c.short {
 			t.Errorf("%s: diverged: %t, %+v", name, x.l.Diverged(), x.record())
 		}
 		x.l.ConfirmComplete()
 		x.deletePending()
-		if x.awaitDeletions(); len(copiesAside(mem)) != c.copies {
+		x.awaitDeletions()
+		if len(copiesAside(mem)) != c.copies {
 			t.Errorf("%s: bytes set aside: %v", name, copiesAside(mem))
 		}
 	}

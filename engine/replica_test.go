@@ -374,7 +374,8 @@ func copyThroughCuts(rng *rand.Rand, from *Log) error {
 		if err != nil && !errors.Is(err, errPowerCut) {
 			return fmt.Errorf("%v: cannot open the follower: %w", d, err)
 		}
-		if mem = mem.Crash(rng, rng.Float64()); cut.off.Load() && maxOps < 1<<20 {
+		mem = mem.Crash(rng, rng.Float64())
+		if cut.off.Load() && maxOps < 1<<20 {
 			continue
 		}
 		e, err = Open(context.Background(), crashOptions(mem))

@@ -93,7 +93,8 @@ func TestTooManyProducersOutliveTheirRetries(t *testing.T) {
 			idle  time.Duration
 			known int
 		}{{MinProducerExpiration - 10*time.Second, 2}, {MinProducerExpiration + 10*time.Second, 0}} {
-			if e.housekeeper.expireProducers(c.idle); len(l.Producers()) != c.known {
+			e.housekeeper.expireProducers(c.idle)
+			if len(l.Producers()) != c.known {
 				t.Errorf("after %v, %d producers are known", c.idle, len(l.Producers()))
 			}
 		}
@@ -109,7 +110,8 @@ func TestCompactionStopsAtACorruptSegment(t *testing.T) {
 	corrupt := c.l.segments.list[1]
 	c.l.mu.Unlock()
 	corrupt.quarantineAll(errors.New("injected corruption"))
-	if c.clean(); c.l.Cleaned() != corrupt.seg.Base {
+	c.clean()
+	if c.l.Cleaned() != corrupt.seg.Base {
 		t.Errorf("compaction has reached offset %d, and the corrupt segment starts at %d", c.l.Cleaned(), corrupt.seg.Base)
 	}
 }
@@ -585,7 +587,8 @@ func TestRetentionWaitsForTheUpload(t *testing.T) {
 		t.Errorf("start %d, expired below %d, %d bytes from offset 6", l.StartOffset(), r.Expired(3*size, 0), r.BytesFrom(6))
 	}
 	r.SetUploaded(4)
-	if e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed()); l.StartOffset() != 4 {
+	e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
+	if l.StartOffset() != 4 {
 		t.Errorf("with 4 records uploaded the log starts at %d", l.StartOffset())
 	}
 }
@@ -615,7 +618,8 @@ func TestCompactionWaitsForTheUpload(t *testing.T) {
 	r := c.l
 	for _, uploaded := range []batch.Offset{0, 100} {
 		r.SetUploaded(uploaded)
-		if c.clean(); r.Cleaned() > uploaded || uploaded > 0 && r.Cleaned() == 0 {
+		c.clean()
+		if r.Cleaned() > uploaded || uploaded > 0 && r.Cleaned() == 0 {
 			t.Fatalf("with %d records uploaded, compaction reached %d", uploaded, r.Cleaned())
 		}
 	}

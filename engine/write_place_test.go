@@ -332,7 +332,8 @@ func TestRefusedPlacementNeedsALargerFile(t *testing.T) {
 			armed.Store(true)
 			b := makeBatch(strings.Repeat("x", 200_000), 1, 0)
 			at, err := l.Append(b, 3, nil)
-			if time.Sleep(time.Hour); err != nil || armed.Load() || l.FlushedEnd() <= at.Last {
+			time.Sleep(time.Hour)
+			if err != nil || armed.Load() || l.FlushedEnd() <= at.Last {
 				e.committer.Fail(syscall.ETIMEDOUT) // so that Close returns
 				t.Fatalf("after %d frames the batch is not flushed: %v; refused %t", frames, err, !armed.Load())
 			}
@@ -359,7 +360,8 @@ func TestSyncsFollowTheCostOfAFlush(t *testing.T) {
 					ops <- op
 				}
 				if op == "sync" {
-					if time.Sleep(flush); armed.Load() && name == firstSegment {
+					time.Sleep(flush)
+					if armed.Load() && name == firstSegment {
 						return syscall.ENOSPC
 					}
 				}
@@ -748,7 +750,8 @@ func TestAppendStagesEarly(t *testing.T) {
 		if _, err := l.Append(b, 3, &own); err != nil {
 			t.Error(err)
 		}
-		if all = append(all, b...); int(own.n.Load()) == i+1 {
+		all = append(all, b...)
+		if int(own.n.Load()) == i+1 {
 			clear(b)
 		}
 	}
@@ -912,7 +915,8 @@ func stockLoad(t *testing.T, fs disk.FS, perPortion time.Duration, rounds, descr
 				return e, acked
 			}
 			b.Stamp(at.Base, 3)
-			if sent[i] = append(sent[i], b...); n == 0 {
+			sent[i] = append(sent[i], b...)
+			if n == 0 {
 				synctest.Wait() // the others queue up behind its group
 			}
 		}
@@ -963,13 +967,15 @@ func TestPowerCutUnderStockLoad(t *testing.T) {
 			opened := 0
 			e, acked := stockLoad(t, disk.Inject(mem, func(op disk.Op, name string) error {
 				if op == "open" && path.Ext(name) == segment.Suffix { // only the committer opens segments by now
-					if opened++; opened == 3*64 {
+					opened++
+					if opened == 3*64 {
 						cut.left.Store(int64(writes))
 					}
 				}
 				return cut.rule(op, name)
 			}), 0, 6, 1000)
-			if _ = e.Close(); e.Stats().DirectBytes == 0 || len(acked[0]) > 5*3*16_200 {
+			_ = e.Close()
+			if e.Stats().DirectBytes == 0 || len(acked[0]) > 5*3*16_200 {
 				t.Fatal("the power did not fail after a placed round")
 			}
 			o := smallOptions(mem.Crash(rand.New(rand.NewPCG(1, uint64(writes))), 0.5), "/d")

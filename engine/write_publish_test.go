@@ -501,7 +501,8 @@ func TestClockIsSetBackDuringRetention(t *testing.T) {
 	e, w := mustOpen(t, o), newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, RetentionTime: 4 * time.Hour})
 	appendAll(t, l, w, makeBatch("x", 1, after.UnixMilli()))
-	if e.housekeeper.check(before, e.vol.Elapsed()); l.StartOffset() != 0 {
+	e.housekeeper.check(before, e.vol.Elapsed())
+	if l.StartOffset() != 0 {
 		t.Errorf("the log starts at %d", l.StartOffset())
 	}
 }

@@ -203,7 +203,8 @@ func TestSlowClockDatesFiles(t *testing.T) {
 			o.Now = func() time.Time { return time.Now().Round(0).Add(x.corrected) }
 			e, l = start(true)
 			for _, want := range []batch.Offset{0, 1} {
-				if time.Sleep(10 * time.Minute); l.StartOffset() != want {
+				time.Sleep(10 * time.Minute)
+				if l.StartOffset() != want {
 					t.Errorf("%s: the log starts at %d, want %d", name, l.StartOffset(), want)
 				}
 			}

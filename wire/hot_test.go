@@ -199,7 +199,8 @@ func TestResetDropsViews(t *testing.T) {
 	if err := r.Decode(9, produceBody(9, 1, maxHeldBytes/16)); err != nil {
 		t.Fatal(err)
 	}
-	if r.Reset(); cap(r.Topics) != 0 {
+	r.Reset()
+	if cap(r.Topics) != 0 {
 		t.Error("kept a huge slice")
 	}
 }

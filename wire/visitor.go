@@ -230,7 +230,8 @@ func (v *visitor) flagTag(tag uint32, present *bool) {
 	if *present {
 		field = []byte{}
 	}
-	if v.rawTag(tag, &field); v.decoding {
+	v.rawTag(tag, &field)
+	if v.decoding {
 		*present = field != nil
 	}
 }

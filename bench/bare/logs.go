@@ -163,7 +163,8 @@ func (l *log) writeBehind(p []byte) error {
 // writeThrough durably appends the pending bytes.
 func (l *log) writeThrough() error {
 	p := l.pending[:pageUp(len(l.pending))]
-	if l.pending = p[:0]; l.end+int64(len(p)) > l.size {
+	l.pending = p[:0]
+	if l.end+int64(len(p)) > l.size {
 		if err := l.allocate(0, 16*int64(len(p))); err != nil { // so that few writes extend the file
 			return err
 		}

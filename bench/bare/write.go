@@ -151,7 +151,8 @@ func (j *journal) commit(group []*record) error {
 		j.off = 0
 	}
 	err := j.f.write(buf, j.off)
-	if j.off += int64(pageUp(len(buf))); err != nil {
+	j.off += int64(pageUp(len(buf)))
+	if err != nil {
 		return err
 	}
 	return j.f.sync()
@@ -195,7 +196,8 @@ func (g *group) write(writer int, t *Tally, stop *atomic.Bool) error {
 }
 
 func (g *group) put(r *record) {
-	if Stamp(r.p, 0); g.checksums {
+	Stamp(r.p, 0)
+	if g.checksums {
 		r.crc = crc32.Checksum(r.p, castagnoli)
 	}
 	r.begin = time.Now()

@@ -203,7 +203,8 @@ func (d *natsDriver) receive(ctx context.Context, topic string, want int, each f
 	}
 	done, got := make(chan struct{}), 0
 	consuming, err := c.Consume(func(m jetstream.Msg) {
-		if got++; got <= want {
+		got++
+		if got <= want {
 			each(m.Data())
 		}
 		if got == want {

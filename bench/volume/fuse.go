@@ -104,7 +104,8 @@ func (s *server) answer(in []byte) (r reply, ok bool) {
 	case opRead, opWrite:
 		rest := s.data[min(native.Uint64(arg[8:]), uint64(len(s.data))):]
 		r.body = rest[:min(int(native.Uint32(arg[16:])), len(rest))]
-		if r.due = s.limits.due(time.Now(), len(r.body)); op == opWrite {
+		r.due = s.limits.due(time.Now(), len(r.body))
+		if op == opWrite {
 			r.body = native.AppendUint32(native.AppendUint32(nil, uint32(copy(r.body, arg[writeHeader:]))), 0)
 		}
 	case opRelease, opFsync, opFlush:

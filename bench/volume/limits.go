@@ -65,7 +65,8 @@ func (l *limits) due(now time.Time, size int) time.Time {
 		if full := now.Add(-burst); at.Before(full) {
 			*at = full
 		}
-		if *at = at.Add(time.Duration(n) * time.Second / time.Duration(perSecond)); at.After(start) {
+		*at = at.Add(time.Duration(n) * time.Second / time.Duration(perSecond))
+		if at.After(start) {
 			start = *at
 		}
 	}

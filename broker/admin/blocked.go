@@ -89,7 +89,8 @@ func describeBlocked(nodes []Node, topics []kmsg.MetadataResponseTopic, running 
 				continue
 			}
 			if p.Leader < 0 {
-				if leaderless = append(leaderless, fmt.Sprintf("%s-%d", topic, p.Partition)); !slices.Contains(of, topic) {
+				leaderless = append(leaderless, fmt.Sprintf("%s-%d", topic, p.Partition))
+				if !slices.Contains(of, topic) {
 					of = append(of, topic)
 				}
 				continue

@@ -253,7 +253,8 @@ func (b *Bucket) pending(except []string) (pending bool, err error) {
 	for _, t := range b.Topics {
 		switch sum := b.reported[t.Topic]; {
 		case !slices.Contains(except, t.Topic):
-			if pending = pending || sum.LagBytes > 0; sum.Setting != "" {
+			pending = pending || sum.LagBytes > 0
+			if sum.Setting != "" {
 				excluded = append(excluded, fmt.Sprintf("%s (%s)", t.Topic, sum.Setting))
 			}
 		case sum.Reason != "":

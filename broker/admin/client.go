@@ -168,7 +168,8 @@ func (o *Options) security(p *client.Properties) (s client.Security, err error) 
 	}
 	s, err = p.Credentials(client.Credentials{Mechanism: o.SASL, User: o.User, Password: o.Password, PasswordFile: o.PasswordFile,
 		TokenFile: o.TokenFile})
-	if s.TLS, s.AllowCommonName = conf, o.AllowCommonName; err == nil {
+	s.TLS, s.AllowCommonName = conf, o.AllowCommonName
+	if err == nil {
 		err = p.SecureTLS(&s)
 	}
 	if err != nil {

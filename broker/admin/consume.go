@@ -150,7 +150,8 @@ func (r *consumer) take(got chunk) error {
 			return r.callbackErr
 		}
 		r.positions[rec.Partition] = rec.Offset + 1
-		if r.n++; r.o.Max > 0 && r.n >= r.o.Max {
+		r.n++
+		if r.o.Max > 0 && r.n >= r.o.Max {
 			return errDone
 		}
 	}

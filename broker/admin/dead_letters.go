@@ -89,7 +89,8 @@ func parseDeadLetter(rec *Record) (l *deadLetter, group string, ok bool) {
 	l = &deadLetter{letter: rec, Redriven: Redriven{Letter: fmt.Sprintf("%d:%d", rec.Partition, rec.Offset),
 		Time: rec.Timestamp.UTC().Format(time.RFC3339), Topic: own["topic"], Partition: int32(partition), Offset: int64(offset),
 		Cause: "exhausted"}}
-	if l.Attempts, _ = strconv.Atoi(own["delivery.count"]); strings.Contains(own["message"], "rejected") {
+	l.Attempts, _ = strconv.Atoi(own["delivery.count"])
+	if strings.Contains(own["message"], "rejected") {
 		l.Cause = "rejected"
 	}
 	if rec.Key != nil || rec.Value != nil || n > 0 { // a job without any of them looks like a letter without a copy
@@ -148,7 +149,8 @@ func (all Letters) add(r LetterRange) Letters {
 func (all Letters) String() string {
 	items := make([]string, len(all))
 	for i, r := range all {
-		if items[i] = fmt.Sprintf("%d:%d", r.Partition, r.First); r.Last > r.First {
+		items[i] = fmt.Sprintf("%d:%d", r.Partition, r.First)
+		if r.Last > r.First {
 			items[i] += fmt.Sprint("-", r.Last)
 		}
 	}

@@ -37,7 +37,8 @@ func (c *Client) DrainBrokers(ctx context.Context, how ReassignOptions, ids ...i
 	}
 	for round := 1; ; round++ {
 		more, err := c.execute(ctx, p)
-		if moved = append(moved, more...); err != nil {
+		moved = append(moved, more...)
+		if err != nil {
 			return moved, err
 		}
 		if how.NoWait {

@@ -150,7 +150,8 @@ func (r *consumer) applyChange(ctx context.Context, m *member, mv assignmentChan
 	}
 	from := map[int32]int64{}
 	for _, p := range mv.partitions {
-		if from[p] = begin[p]; committed != nil {
+		from[p] = begin[p]
+		if committed != nil {
 			if o, ok := committed.Lookup(r.o.Topic, p); ok && o.At >= 0 {
 				from[p] = o.At
 			}

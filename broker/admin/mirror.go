@@ -209,7 +209,8 @@ func (o MirrorOptions) options() (mirror.Options, error) {
 	if o.Show != nil {
 		out.Show = func(rows []mirror.Row, notes []string) { o.Show(mirrorRows(rows), notes) }
 	}
-	if out.Quotas = o.Quotas; o.Observe != nil {
+	out.Quotas = o.Quotas
+	if o.Observe != nil {
 		out.Observe = func(s mirror.Status) {
 			o.Observe(MirrorStatus{mirrorRows(s.Rows), s.OffsetsCaughtUp, s.MissingUsers, mirrorChecks(s.Differences), s.DeletedTopics})
 		}

@@ -75,7 +75,8 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the rest is worth showing without that permission
 		return o, err
 	}
-	if o.Brokers = nodes; o.Autopilot.State != "" {
+	o.Brokers = nodes
+	if o.Autopilot.State != "" {
 		o.Placements = findPlacements(ctx, informant, nodes, settings)
 	}
 	running := o.queryController(ctx, c, informant)

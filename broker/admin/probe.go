@@ -171,7 +171,8 @@ func probeBrokers(ctx context.Context, c *Client, cluster string, nodes []Node, 
 		}
 		n := &nodes[slices.Index(nodes, b)]
 		n.Demoted = h.problems.demoted(b.ID)
-		if n.Disk, n.Cordoned = disks[i].percent(), disks[i].cordoned; disks[i].full {
+		n.Disk, n.Cordoned = disks[i].percent(), disks[i].cordoned
+		if disks[i].full {
 			h.full = append(h.full, fmt.Sprint(b.ID))
 		}
 		for _, t := range m.Topics {
@@ -189,7 +190,8 @@ func probeBrokers(ctx context.Context, c *Client, cluster string, nodes []Node, 
 			if !ok || p.Leader >= 0 && p.Leader != b {
 				continue
 			}
-			if p.Leader = -1; !slices.Contains(p.OfflineReplicas, b) {
+			p.Leader = -1
+			if !slices.Contains(p.OfflineReplicas, b) {
 				p.OfflineReplicas = append(p.OfflineReplicas, b)
 			}
 		}

@@ -268,7 +268,8 @@ func quorumWarnings(brokers []Node) (out []string) {
 	var voters, down []Node
 	for _, b := range brokers {
 		if b.Votes {
-			if voters = append(voters, b); b.State != "here" {
+			voters = append(voters, b)
+			if b.State != "here" {
 				down = append(down, b)
 			}
 		}

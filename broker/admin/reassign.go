@@ -85,7 +85,8 @@ func (c *Client) Balance(ctx context.Context, how ReassignOptions, topics ...str
 		if p, err = c.planBalance(ctx, how, topics); err == nil {
 			more, err = c.execute(ctx, p)
 		}
-		if moved = mergeAssignments(moved, more); err != nil || len(more) == 0 || how.NoWait || how.DryRun {
+		moved = mergeAssignments(moved, more)
+		if err != nil || len(more) == 0 || how.NoWait || how.DryRun {
 			break
 		}
 	}
@@ -240,7 +241,8 @@ func (c *Client) AwaitBrokers(ctx context.Context, done func([]Node) bool) error
 	for {
 		attempt, cancel := c.withTimeout(ctx)
 		nodes, _, err := c.nodes(attempt)
-		if cancel(); err == nil && done(nodes) {
+		cancel()
+		if err == nil && done(nodes) {
 			return nil
 		}
 		if sleep.For(ctx, pollInterval) != nil {

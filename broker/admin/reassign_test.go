@@ -55,7 +55,8 @@ func TestKeepAvailable(t *testing.T) {
 			{Topic: "leaves", Before: []int32{1, 3}, Replicas: []int32{1, 2}},
 		},
 	}
-	if p.keepAvailable(); len(p.parts) != 1 || p.parts[0].Topic != "leaves" || !strings.Contains(said, "stays-0") {
+	p.keepAvailable()
+	if len(p.parts) != 1 || p.parts[0].Topic != "leaves" || !strings.Contains(said, "stays-0") {
 		t.Errorf("kept %+v, and said %q", p.parts, said)
 	}
 }

@@ -107,7 +107,8 @@ func (c *Client) runMoves(ctx context.Context, p *plan, s *schedule, t *throttle
 		case err != nil:
 			return err
 		case left != last:
-			if last, progressed, asked = left, time.Now(), time.Now(); p.how.Progress != nil {
+			last, progressed, asked = left, time.Now(), time.Now()
+			if p.how.Progress != nil {
 				p.how.Progress(left, all)
 			}
 		case time.Since(asked) >= 2*time.Second && p.how.Held != nil:
@@ -176,7 +177,8 @@ func (c *Client) alterReassignments(ctx context.Context, all []Assignment, expli
 	var errs []error
 	for some := range slices.Chunk(all, itemsPerRequest) {
 		req, index := kmsg.NewPtrAlterPartitionAssignmentsRequest(), map[string]int{}
-		if req.TimeoutMillis = int32(c.o.Timeout.Milliseconds()); !explicit {
+		req.TimeoutMillis = int32(c.o.Timeout.Milliseconds())
+		if !explicit {
 			req.UnknownTags.Set(wire.TagPlanned, nil)
 		}
 		for _, m := range some {
@@ -189,7 +191,8 @@ func (c *Client) alterReassignments(ctx context.Context, all []Assignment, expli
 		const what = "reassign partitions"
 		ctx, done := c.withTimeout(ctx)
 		resp, err := call[*kmsg.AlterPartitionAssignmentsResponse](ctx, c, what, req)
-		if done(); err != nil {
+		done()
+		if err != nil {
 			return err
 		}
 		if err := c.responseError(what, resp.ErrorCode, resp.ErrorMessage); err != nil {

@@ -84,7 +84,8 @@ func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, err
 		return nil, err
 	}
 	_, err := c.Consume(ctx, ConsumeOptions{Topic: r.o.DeadLetterTopic, From: o.From, ToEnd: true}, func(rec *Record) error {
-		if r.add(rec); len(r.chunk) < redriveLetters && r.bytes < redriveBytes {
+		r.add(rec)
+		if len(r.chunk) < redriveLetters && r.bytes < redriveBytes {
 			return nil
 		}
 		return r.flush(ctx)
@@ -95,7 +96,8 @@ func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, err
 	if errors.Is(err, errDone) {
 		err = nil
 	}
-	if err = cmp.Or(err, ctx.Err()); r.failed > 0 {
+	err = cmp.Or(err, ctx.Err())
+	if r.failed > 0 {
 		err = errors.Join(err, fmt.Errorf("%d of the dead letters cannot be redriven, and stay pending; the first, %s, %s",
 			r.failed, r.firstFailure.Letter, r.firstFailure.Status))
 	}
@@ -153,7 +155,8 @@ func (r *redriver) prepare(ctx context.Context) (err error) {
 		}
 		r.o.DeadLetterTopic = all[0].Value
 	}
-	if r.topics = map[string]bool{r.o.Topic: true}; r.o.Topic == "" {
+	r.topics = map[string]bool{r.o.Topic: true}
+	if r.o.Topic == "" {
 		if r.topics, err = r.c.shareTopics(ctx, r.o.Group); err != nil {
 			return err
 		}
@@ -211,7 +214,8 @@ func (r *redriver) flush(ctx context.Context) error {
 		letters := r.filter(r.chunk[:n])
 		err = r.redrive(ctx, letters)
 		r.report(letters)
-		if r.chunk = slices.Delete(r.chunk, 0, n); err != nil {
+		r.chunk = slices.Delete(r.chunk, 0, n)
+		if err != nil {
 			return err
 		}
 		if r.o.Max > 0 && len(r.rows)-r.failed >= r.o.Max {
@@ -235,7 +239,8 @@ func (r *redriver) filter(letters []*deadLetter) (selected []*deadLetter) {
 		if r.o.Filter != nil && !r.o.Filter(l.letter) {
 			continue
 		}
-		if selected = append(selected, l); l.Status == "" {
+		selected = append(selected, l)
+		if l.Status == "" {
 			left--
 			id := l.identity()
 			if l.duplicates = r.first[id]; l.duplicates == nil {
@@ -314,7 +319,8 @@ func (r *redriver) report(letters []*deadLetter) {
 			r.redriven++
 		case StatusPending, StatusDuplicate:
 		default:
-			if r.failed++; r.failed == 1 {
+			r.failed++
+			if r.failed == 1 {
 				r.firstFailure = l.Redriven
 			}
 		}
@@ -333,7 +339,8 @@ func (r *redriver) produce(ctx context.Context, letters []*deadLetter) error {
 	refused := func(err error) bool { return tooLarge(err) || errors.Is(err, kerr.InvalidRecord) }
 	for len(letters) > 0 {
 		n, err := r.send(ctx, letters, "none")
-		if letters = letters[n:]; !refused(err) {
+		letters = letters[n:]
+		if !refused(err) {
 			return err
 		}
 		for _, compression := range []string{"none", "gzip", "zstd"} { // its producer may have compressed it
@@ -372,7 +379,8 @@ func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression 
 		jobs <- &Record{Partition: partition, Key: l.job.Key, Value: l.job.Value, Headers: l.job.Headers}
 	}
 	close(jobs)
-	if clear(s.by); err == nil {
+	clear(s.by)
+	if err == nil {
 		err = s.run(ctx, jobs)
 	}
 	if acknowledged := s.by[partition]; acknowledged != nil {

@@ -53,7 +53,8 @@ func TestRedriveClaims(t *testing.T) {
 		{"a receipt ends it", receipt{Ends: "c"}, 0, "", true},
 		{"an old claim needs no wait", receipt{Claim: "e", Seconds: 60}, 2*time.Minute + time.Second, "e", true},
 	} {
-		if holder.observe(step.x, now.Add(-step.age), now); holder.id != step.want || holder.expires.After(now) == step.expired {
+		holder.observe(step.x, now.Add(-step.age), now)
+		if holder.id != step.want || holder.expires.After(now) == step.expired {
 			t.Fatalf("%s: the holder is %+v", step.name, holder)
 		}
 	}

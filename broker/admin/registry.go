@@ -78,7 +78,8 @@ const webPort = "9645"
 func (c *Client) Registry(ctx context.Context) (*Registry, error) {
 	limited, done := c.withTimeout(ctx)
 	cluster, err := c.kadm.BrokerMetadata(limited)
-	if done(); err != nil {
+	done()
+	if err != nil {
 		return nil, c.explain("find the schema registry", err)
 	}
 	failure := errors.New("web.listeners is disabled")

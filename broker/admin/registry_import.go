@@ -195,7 +195,8 @@ func (m *importer) apply(ctx context.Context) error {
 		if err == nil {
 			_, err = m.to.Delete(ctx, v.Subject, v.Version, true)
 		}
-		if delete(m.target.versions, v.key()); err != nil {
+		delete(m.target.versions, v.key())
+		if err != nil {
 			return fmt.Errorf("delete %s: %w", v.name(), err)
 		}
 	}

@@ -73,7 +73,8 @@ func wantResponses(t *testing.T, b *brokertest.Cluster, parts map[string]string)
 			t.Fatal(err)
 		}
 		body, _ := io.ReadAll(resp.Body)
-		if resp.Body.Close(); !strings.Contains(string(body), part) {
+		resp.Body.Close()
+		if !strings.Contains(string(body), part) {
 			t.Errorf("%s: got %.300s, want %s", path, body, part)
 		}
 	}

@@ -243,7 +243,8 @@ func (p *importPlan) planSettings() (refused []string) {
 		default:
 			want, p.kept = merged, append(p.kept, name)
 		}
-		if p.wanted[scope] = want; !want.equal(have) {
+		p.wanted[scope] = want
+		if !want.equal(have) {
 			p.changed = append(p.changed, scope)
 		}
 	}

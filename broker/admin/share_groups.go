@@ -75,7 +75,8 @@ func (c *Client) ShareLags(ctx context.Context, lags []Lag) (rows []ShareLag) {
 		}
 		row := ShareLag{l.Group, l.State, l.Topic, l.Partition, l.Committed, l.End, l.Lag, l.Member, l.Client, l.Host, -1, -1, -1, -1}
 		if d, ok := byGroup[l.Group][jobID{topic: l.Topic, partition: l.Partition}]; ok {
-			if found, row.Retrying, row.Dead, row.Lost = true, d.Retrying, d.Dead, d.Lost; d.OldestAgeMs >= 0 {
+			found, row.Retrying, row.Dead, row.Lost = true, d.Retrying, d.Dead, d.Lost
+			if d.OldestAgeMs >= 0 {
 				row.OldestSeconds = d.OldestAgeMs / 1000
 			}
 		}

@@ -104,7 +104,8 @@ func (c *Client) viewForStop(ctx context.Context, o StopOptions) (s stopView, er
 	ctx, done := c.withTimeout(ctx)
 	defer done()
 	nodes, _, informant, err := describeNodes(ctx, c)
-	if s.brokers = nodes; err != nil {
+	s.brokers = nodes
+	if err != nil {
 		return s, err
 	}
 	if !slices.ContainsFunc(nodes, func(n Node) bool { return n.Controller }) {
@@ -224,7 +225,8 @@ func (s stopView) risks(id int32, leaving bool) (risks []string, unavoidable str
 			}
 		}
 	}
-	if missing = slices.Compact(slices.Sorted(slices.Values(missing))); len(short) > 0 {
+	missing = slices.Compact(slices.Sorted(slices.Values(missing)))
+	if len(short) > 0 {
 		risks = append(risks, fmt.Sprintf("%s would have fewer in-sync replicas than min.insync.replicas, because the replicas on %s are out of sync.%s",
 			short.of("partition"), brokerList(missing), s.problems.demotionAdvice(missing)))
 	}

@@ -63,7 +63,8 @@ func TestStopRisks(t *testing.T) {
 			}
 		}
 		risks, unavoidable := s.risks(1, c.leaving)
-		if checkWarnings(t, name, risks, c.want); strings.Contains(unavoidable, "Topic t has no replica to spare") != c.unavoidable {
+		checkWarnings(t, name, risks, c.want)
+		if strings.Contains(unavoidable, "Topic t has no replica to spare") != c.unavoidable {
 			t.Errorf("%s: %q", name, unavoidable)
 		}
 		if strings.Contains(unavoidable, "commits wait for the demoted broker 3") != (c.demoted == 3 && c.caughtUp) {

@@ -90,7 +90,8 @@ func (c *Client) newThrottle(ctx context.Context, p *plan, planned, resumed []mo
 			inherited = true
 		}
 	}
-	if add(planned); inherited {
+	add(planned)
+	if inherited {
 		t.added = maps.Clone(t.entries)
 	}
 	return t, nil
@@ -143,7 +144,8 @@ func (t *throttle) applyRate(ctx context.Context, broker int32) error {
 		return nil
 	case temporary:
 	case !holds:
-		if t.saved[broker] = now; len(now) > 0 {
+		t.saved[broker] = now
+		if len(now) > 0 {
 			t.notice("Broker %d has its own throttle (%s), which is restored afterwards.", broker, now)
 		}
 	case len(now) > 0 && !maps.Equal(now, saved):

@@ -125,7 +125,8 @@ func (v *verification) pendingTopics() (topics []string) {
 func (v *verification) progress() VerifyProgress {
 	all := VerifyProgress{Partitions: len(v.order)}
 	for _, p := range v.order {
-		if all.Bytes += p.Bytes; p.Result == status.Pending {
+		all.Bytes += p.Bytes
+		if p.Result == status.Pending {
 			all.DoneBytes += min(p.ReadBytes, p.Bytes)
 		} else {
 			all.Done, all.DoneBytes = all.Done+1, all.DoneBytes+p.Bytes
@@ -158,7 +159,8 @@ func (v *verification) poll(parent context.Context) error {
 			wg.Go(func() { r.err = v.ask(ctx, n.ID, topics, r) })
 		}
 	}
-	if wg.Wait(); parent.Err() != nil {
+	wg.Wait()
+	if parent.Err() != nil {
 		return context.Cause(parent)
 	}
 	began := time.Now()

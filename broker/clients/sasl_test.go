@@ -319,7 +319,8 @@ func TestAuthentication(t *testing.T) {
 					t.Parallel()
 					result, took := g.connect(t, w, "S512", x.user, x.password, 0, x.change)
 					ok := strings.HasPrefix(result, "out ") && took < authFailureTimeout && strings.Contains(g.logs.String(), x.log)
-					if securityChart.set(x.what, w.name, passed(ok)); !ok {
+					securityChart.set(x.what, w.name, passed(ok))
+					if !ok {
 						t.Errorf("%s (%v); the broker's log:\n%s", result, took, g.logs)
 					} else {
 						t.Logf("%s (%v)", result, took)
@@ -363,7 +364,8 @@ func TestReauthentication(t *testing.T) {
 			logins := g.authentications(t) - before
 			t.Logf("%s; %d logins", result, logins)
 			ok := strings.HasPrefix(result, "in ") && logins >= 3
-			if securityChart.set("re-authentication", w.name, passed(ok)); !ok {
+			securityChart.set("re-authentication", w.name, passed(ok))
+			if !ok {
 				t.Errorf("%s, after %d logins; the broker's log:\n%s", result, logins, g.logs)
 			}
 		})

@@ -114,7 +114,8 @@ func (q queues) work(c *kgo.Client, cell string, consume func(name string) ([]st
 		for _, job := range jobs {
 			want = append(want, job+"#1")
 		}
-		if slices.Sort(want); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+		slices.Sort(want)
+		if !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 			return fmt.Errorf("%d deliveries, want %d: %.300s", len(got), len(want), fmt.Sprint(got))
 		}
 		if letters, err := q.read("dlq."+name, 1); err != nil || string(letters[0].Value) != "reject" {

@@ -89,7 +89,8 @@ func TestClientsOverTLS(t *testing.T) {
 				{"unexpected TLS", "TLS on the plaintext port", endpoint{addr: b.at["PLAINTEXT"], ca: b.ca},
 					"set security.protocol=PLAINTEXT"},
 			} {
-				if c.d.timeout = time.Minute; c.logged != "" {
+				c.d.timeout = time.Minute
+				if c.logged != "" {
 					c.d.timeout = 15 * time.Second
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), helloLimit)

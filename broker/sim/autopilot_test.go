@@ -155,7 +155,8 @@ func (w *world) checkMoves(planned, i *meta.Image, changes []meta.Change, starte
 	holders, down := 0, 0
 	for _, n := range w.nodes {
 		if planned.ReplicasOn(n.id) > 0 {
-			if holders++; isDown(n.id) {
+			holders++
+			if isDown(n.id) {
 				down++
 			}
 		}
@@ -349,7 +350,8 @@ func (w *world) finishAutopilot() {
 		n.start()
 		w.expect(time.Minute, "V30, V31", w.unsettled)
 	}
-	if w.sleep(2 * autopilotDelay); w.fleet.moves > moves {
+	w.sleep(2 * autopilotDelay)
+	if w.fleet.moves > moves {
 		w.failf("V57: a rolling restart has moved %d partitions", w.fleet.moves-moves)
 	}
 	w.cover(rollingQuiet, true)
@@ -359,7 +361,8 @@ func (w *world) finishAutopilot() {
 func (w *world) crowdDisks() {
 	full := w.newest.ByID.Get(w.topic).Replicas.At(0).Leader
 	for id, d := range w.disks(w.nodes[0].p) {
-		if w.fleet.disks[id-1] = max(d.Used/84*100, gib); id == full {
+		w.fleet.disks[id-1] = max(d.Used/84*100, gib)
+		if id == full {
 			w.fleet.disks[id-1] = d.Used
 		}
 	}

@@ -104,7 +104,8 @@ func (r *replica) nextChange() (any, error) {
 	if x.producer >= producerCount-2 && c.txn == 0 {
 		c.txn = w.values + 1
 	}
-	if x.txn, x.sequence, c.wrote = c.txn, c.next, w.now; x.marker {
+	x.txn, x.sequence, c.wrote = c.txn, c.next, w.now
+	if x.marker {
 		c.txn = 0
 		return x, nil
 	}
@@ -150,7 +151,8 @@ func (p *process) compact() {
 func (r *replica) compact() {
 	w, l := r.p.w, r.log
 	active := l.find(l.flushed) - 1 - w.rng.IntN(3)
-	if l.scrub(); active <= 0 || l.corrupt() { // the cleaner verifies what it reads
+	l.scrub()
+	if active <= 0 || l.corrupt() { // the cleaner verifies what it reads
 		return
 	}
 	clients := w.clientsOf(l)
@@ -248,7 +250,8 @@ type table struct {
 func (w *world) tableOf(entries []entry) (t table) {
 	apply := func(e entry) {
 		if x := w.payloads[e.value].(change); e.next > t.latest[x.key].next {
-			if t.latest[x.key], t.values[x.key] = e, e.value; x.tombstone {
+			t.latest[x.key], t.values[x.key] = e, e.value
+			if x.tombstone {
 				t.values[x.key] = 0
 			}
 		}

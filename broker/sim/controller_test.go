@@ -46,7 +46,8 @@ func newControllerShell(w *world, self int32) controllerShell {
 
 // runController is one iteration of the controller's loop.
 func (p *process) runController() {
-	if p.schedule.Tick(); !p.core.State().Leads {
+	p.schedule.Tick()
+	if !p.core.State().Leads {
 		p.schedule.Standby(p.monotonic())
 		p.reports.Standby(p.monotonic())
 		return
@@ -56,7 +57,8 @@ func (p *process) runController() {
 	}
 	p.commands++
 	p.fenceOutage(func(err error) {
-		if p.commands--; err != nil || !p.core.State().Leads {
+		p.commands--
+		if err != nil || !p.core.State().Leads {
 			return
 		}
 		p.expireSessions()
@@ -86,7 +88,8 @@ func (p *process) expireSessions() {
 			r.Trace = func(t decisions.Transition) { led = led || t.Old.Leader == id }
 			return r.Fence(i, id), nil
 		}, func(err error) {
-			if p.commands--; err != nil {
+			p.commands--
+			if err != nil {
 				return
 			}
 			p.sessions.Fenced(i.Registered[id], silence, p.monotonic())
@@ -232,7 +235,8 @@ func (w *world) surveyed(s decisions.Survey) decisions.Policy {
 func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leadership, done func(decisions.Survey)) {
 	w, answers, open := p.w, decisions.Survey{}, 1
 	finish := func() {
-		if open--; open == 0 {
+		open--
+		if open == 0 {
 			done(answers)
 		}
 	}

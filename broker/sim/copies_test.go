@@ -108,7 +108,8 @@ func (p *process) settleCopy(dir string, to engine.CopyState) {
 	c := n.copies[index]
 	t := w.oracles[c.at]
 	w.tracef("broker %d settles its copy of partition %d: %d", n.id, c.at.Index, to)
-	if c.State = to; to == engine.NoCopy {
+	c.State = to
+	if to == engine.NoCopy {
 		w.cover(copyDeleted, true)
 		t.checkDeleted(n, c.log, c.Committed, c.since)
 		n.copies = slices.Delete(n.copies, index, index+1)

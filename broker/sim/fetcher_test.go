@@ -77,7 +77,8 @@ func (r *replica) changeLane() {
 	}
 	to := r.p.fetcherFor(r, from.leader)
 	admitted := to.core.Admits(r.at)
-	if r.p.w.cover(laneBusy, !admitted); admitted {
+	r.p.w.cover(laneBusy, !admitted)
+	if admitted {
 		if h, ok := from.core.Release(r); ok {
 			delete(from.following, r)
 			r.cancelAwait(&from.reader)

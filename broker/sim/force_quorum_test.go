@@ -30,13 +30,15 @@ func (w *world) loseQuorum() {
 	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == last })
 	stop := func(all ...*node) {
 		for _, n := range all {
-			if n.keepDown = true; n.p != nil {
+			n.keepDown = true
+			if n.p != nil {
 				n.p.stop("stopped by the operator")
 			}
 		}
 	}
 	start := func(n *node) {
-		if n.keepDown = false; n.p == nil {
+		n.keepDown = false
+		if n.p == nil {
 			n.start()
 		}
 	}

@@ -42,7 +42,8 @@ func TestKnownLosses(t *testing.T) {
 		switch {
 		case line == "" || strings.HasPrefix(line, "#"):
 		case !indented:
-			if listed++; !strings.HasPrefix(line, fmt.Sprint(listed, " ")) {
+			listed++
+			if !strings.HasPrefix(line, fmt.Sprint(listed, " ")) {
 				t.Errorf("%q should have number %d", line, listed)
 			}
 			if references == 0 {

@@ -106,7 +106,8 @@ var controllerLosses = []loss{
 			s.b.p.paused = s.now + 2*s.limits.session
 			s.wait(2 * s.limits.session)
 		}
-		if s.wait(s.limits.session); !s.newest.Registered[s.b.id].Fenced {
+		s.wait(s.limits.session)
+		if !s.newest.Registered[s.b.id].Fenced {
 			s.failf("V42: the broker is unfenced right after its second expired session")
 		}
 	}},

@@ -256,7 +256,8 @@ var replicationLosses = []loss{
 		s.trimLeader(a.log.end)
 		acked := false
 		a.produce(1, true, func(e entry, ok bool) {
-			if acked = ok; ok {
+			acked = ok
+			if ok {
 				s.oracles[a.at].ack(s.a.p, e)
 			}
 		})

@@ -501,7 +501,8 @@ func (p *process) stayUnfenced() {
 		}, respond})
 	}, func(err error) {
 		// its own metadata does not show that yet, and may never
-		if p.reporting = false; errors.Is(err, decisions.ErrNotRegistered) {
+		p.reporting = false
+		if errors.Is(err, decisions.ErrNotRegistered) {
 			p.register()
 		}
 	})

@@ -85,7 +85,8 @@ func (t *oracle) expose(r *replica, from, high batch.Offset) {
 		return
 	}
 	if t.high < t.voidHigh { // a replica may have checkpointed that high watermark, which counts only once it leads
-		if from = min(from, t.high); r.role.Leader != r.p.n.id {
+		from = min(from, t.high)
+		if r.role.Leader != r.p.n.id {
 			high = min(high, t.high)
 		}
 		for _, e := range t.voided { // this leader continues that history, of which it has compacted some
@@ -242,7 +243,8 @@ func (w *world) applied(p *process, i *meta.Image) {
 		return
 	}
 	old := w.newest
-	if w.newest, w.before = i, 0; old != nil {
+	w.newest, w.before = i, 0
+	if old != nil {
 		w.before = old.Index()
 	}
 	if t := i.Topics.Get("t"); t != nil {

@@ -65,7 +65,8 @@ func (l *log) producer(payloads map[uint64]any, id batch.ProducerID) producer {
 		case batch.Batch: // of committed offsets
 			if x.Transactional() && x.ProducerID() == id {
 				in(x.ProducerEpoch())
-				if k.open = !x.Control(); x.Control() {
+				k.open = !x.Control()
+				if x.Control() {
 					_, coordinatorEpoch, _ := x.ControlType()
 					end(batch.Epoch(coordinatorEpoch), batch.MarkerNumber(x))
 				}
@@ -137,7 +138,8 @@ func (r *replica) verifyTxn(id string, producer txn.Producer, part txn.TopicPart
 		}, respond)
 	}, func(result any) {
 		if a, ok := result.(txn.AdmitResult); ok {
-			if result = nil; a.Errs[0] != nil {
+			result = nil
+			if a.Errs[0] != nil {
 				result = a.Errs[0]
 			}
 		}
@@ -167,7 +169,8 @@ func (r *replica) appendGuarded(l *guard, x txnData, respond func(any)) {
 	var there entry
 	var duplicate bool
 	r.write(1, true, func() (any, error) {
-		if reason = partition.ErrTxnEnded; !l.ended {
+		reason = partition.ErrTxnEnded
+		if !l.ended {
 			there, duplicate, reason = r.log.producer(r.p.w.payloads, x.producer.ID).checkRecord(x)
 		}
 		if duplicate {

@@ -133,7 +133,8 @@ func (p *process) inspect(a repair.Action) {
 		}
 		if a.Verify {
 			p.w.cover(leaderUnfit, len(r.log.latent) > 0)
-			if r.log.scrub(); !r.log.corrupt() {
+			r.log.scrub()
+			if !r.log.corrupt() {
 				r.log.cleanAt = p.w.now
 			}
 		}

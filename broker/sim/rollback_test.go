@@ -165,7 +165,8 @@ var diskLosses = []loss{
 		l.latent = append(l.latent, l.entries[0])
 		s.stop(s.a)
 		s.awaitLeader(s.b)
-		if s.wait(5 * time.Second); !s.replica(s.c).log.intact(l.entries[0]) {
+		s.wait(5 * time.Second)
+		if !s.replica(s.c).log.intact(l.entries[0]) {
 			s.failf("V43: the demoted broker has given up its copy")
 		}
 		l.latent, l.quarantined = nil, nil

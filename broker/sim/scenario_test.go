@@ -72,7 +72,8 @@ func (s *scenario) writeLocal(n *node) {
 	done := false
 	r := s.replica(n)
 	r.produce(1, false, func(e entry, ok bool) {
-		if done = true; ok {
+		done = true
+		if ok {
 			s.oracles[r.at].ackLocal(n.p, e)
 		}
 	})

@@ -62,7 +62,8 @@ func (f *fetchSession) serve() {
 	}
 	for len(f.waiting) > 0 {
 		x, response := f.waiting[0], new(wire.FetchResponse)
-		if f.core.Fill(response, f, x.maxBytes); len(response.Topics) == 0 {
+		f.core.Fill(response, f, x.maxBytes)
+		if len(response.Topics) == 0 {
 			if len(f.waiting) <= replication.MaxWaitingFetches && w.now < x.deadline {
 				if !f.timerSet {
 					f.timerSet = true

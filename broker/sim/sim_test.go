@@ -219,7 +219,8 @@ func seeds(t *testing.T, divisor int, focus ...*feature) {
 	for ; n < count || time.Since(began) < *forFlag || (n < maxSeedsForCoverage && len(unreached()) > 0); n++ {
 		seed := first + uint64(n)
 		w, failure := simulate(t, seed, false, focus...)
-		if steps += w.steps; failure != "" {
+		steps += w.steps
+		if failure != "" {
 			t.Errorf("%s, with %v, after %d seeds\nrepeat: go test ./broker/sim -count=1 -v -run '^%s$' -sim.seed=%d",
 				failure, w.limits.features, n, t.Name(), seed)
 			if !*continueFlag {

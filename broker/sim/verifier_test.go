@@ -105,7 +105,8 @@ func (p *process) stepRun(run *verify.Run) {
 			if !ok {
 				a.Failure = "it does not respond"
 			}
-			if answers[id] = a; len(answers) < len(request.Replicas) {
+			answers[id] = a
+			if len(answers) < len(request.Replicas) {
 				return
 			}
 			delete(p.stepping, run)

@@ -168,7 +168,8 @@ func (w *world) run(span time.Duration, done func() bool) bool {
 			}
 		}
 		e.f()
-		if w.steps++; w.steps > maxSteps {
+		w.steps++
+		if w.steps > maxSteps {
 			w.failf("livelock: more than %d steps", maxSteps)
 		}
 		if e.p != nil && e.p.doomed {
@@ -267,7 +268,8 @@ func (c *conn) arrive() {
 	}
 	f := c.queue[c.done]
 	c.queue[c.done] = nil
-	if c.done++; c.done == len(c.queue) {
+	c.done++
+	if c.done == len(c.queue) {
 		c.queue, c.done = c.queue[:0], 0
 	}
 	f()

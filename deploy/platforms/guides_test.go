@@ -48,7 +48,8 @@ func TestEveryGuideBlockHasACase(t *testing.T) {
 	blocks := guideBlocks(t)
 	used := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^\s*guide (\S+)`).FindAllStringSubmatch(readAll(t, "testdata/*/*.sh"), -1) {
-		if used[m[1]] = true; blocks[m[1]] == "" {
+		used[m[1]] = true
+		if blocks[m[1]] == "" {
 			t.Errorf("the manual has no block %s", m[1])
 		}
 	}

@@ -23,7 +23,8 @@ type chunker struct {
 
 func (c *chunker) Next() ([]byte, error) {
 	clear(c.window)
-	if c.turn++; c.turn%3 == 0 {
+	c.turn++
+	if c.turn%3 == 0 {
 		return nil, nil
 	}
 	if len(c.rest) == 0 {

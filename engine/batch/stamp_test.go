@@ -20,7 +20,8 @@ func TestStampTime(t *testing.T) {
 	}
 	n := 0
 	_ = x.Each(func(r Record) bool {
-		if n++; r.Timestamp != 5555 {
+		n++
+		if r.Timestamp != 5555 {
 			t.Errorf("record %d has timestamp %d", r.Offset, r.Timestamp)
 		}
 		return true

@@ -82,7 +82,8 @@ func TestReaderMemoryIsBounded(t *testing.T) {
 		}); cap(r.buf) > r.BufferSize()+8192 || r.BufferSize() > limit+zstdSlack || n > limit+Overhead {
 			t.Errorf("%s: BufferSize %d, buffer of %d bytes, %d allocated", name, r.BufferSize(), cap(r.buf), n)
 		}
-		if r.Free(0); r.buf != nil {
+		r.Free(0)
+		if r.buf != nil {
 			t.Errorf("%s: Free keeps %d bytes", name, cap(r.buf))
 		}
 	}

@@ -21,7 +21,8 @@ func TestReplaceFileIsOldOrNew(t *testing.T) {
 			}
 			left := n
 			d := Inject(m, func(Op, string) error {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return errors.New("cut")
 				}
 				return nil

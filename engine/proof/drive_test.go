@@ -138,7 +138,8 @@ func serveDrives(dir, tree string, images []string) error {
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); fmt.Println("ok") {
 		power.Lock()
 		_, err := runTool("cp", append([]string{"--sparse=always", "-t", in.Text()}, images...)...)
-		if power.Unlock(); err != nil {
+		power.Unlock()
+		if err != nil {
 			return err
 		}
 	}
@@ -196,7 +197,8 @@ func newRack(t *testing.T, kind fileSystem, seed string, subdirectories ...strin
 		if err == nil {
 			_, err = runTool("mkfs."+kind.kind, append([]string{"-q", image}, kind.mkfs...)...)
 		}
-		if images = append(images, image); err != nil {
+		images = append(images, image)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -337,7 +339,8 @@ func attachLoop(name string) (*os.File, error) {
 		if err = unix.IoctlLoopConfigure(int(loop.Fd()), &config); err == nil {
 			return loop, nil
 		}
-		if _ = loop.Close(); err != unix.EBUSY {
+		_ = loop.Close()
+		if err != unix.EBUSY {
 			return nil, os.NewSyscallError("LOOP_CONFIGURE", err)
 		}
 		time.Sleep(time.Millisecond)

@@ -448,7 +448,8 @@ func TestVerifyFindsEpochInAnySegment(t *testing.T) {
 			continue
 		}
 		files := maps.Clone(im.files)
-		if flip(name, epochBit).do(files); passesVerification(files) {
+		flip(name, epochBit).do(files)
+		if passesVerification(files) {
 			t.Errorf("%s passes with another leader epoch", name)
 		}
 	}

@@ -379,7 +379,8 @@ func (r *flushRun) awaitSeals() {
 
 func (r *flushRun) oldestCommitFile() string {
 	names, err := filepath.Glob(filepath.Join(r.rack.dir, "commit", "*.commit"))
-	if r.must(err); len(names) == 0 {
+	r.must(err)
+	if len(names) == 0 {
 		r.t.Fatal("the commit log has no file")
 	}
 	return names[0]

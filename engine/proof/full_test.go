@@ -119,7 +119,8 @@ func (f *filler) fill(round int) {
 			if err != nil {
 				f.t.Fatalf("round %d, log %s: %v", round, name, err)
 			}
-			if l.seq++; n > 5000 {
+			l.seq++
+			if n > 5000 {
 				f.t.Fatalf("round %d: %d batches, and the disk is not full", round, n)
 			}
 		}

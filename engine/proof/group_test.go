@@ -135,7 +135,8 @@ func (c groupCut) write(fs disk.FS, dir string, model *ledger) error {
 			l.sent, err = append(l.sent, sentBatch{id, at.Base, at.Last + 1}), errors.Join(err, aerr)
 		}
 		doomed.Store(round == 2)
-		if resume <- struct{}{}; err != nil {
+		resume <- struct{}{}
+		if err != nil {
 			return err
 		}
 		for _, l := range logs {

@@ -159,7 +159,8 @@ func (l *ledger) runVictim(rng *rand.Rand, dir, point string, total *tally) (sta
 		if word != "a" {
 			return
 		}
-		if acks--; acks == 0 {
+		acks--
+		if acks == 0 {
 			time.AfterFunc(moment, v.kill)
 		}
 	})

@@ -218,7 +218,8 @@ func (p *Bundle) openPKCS12(b []byte, password *password) (bags []bag, err error
 		err := p.checkMAC(file.MAC, safe, *password)
 		if errors.Is(err, errDecryption) && password.text == "" {
 			// Programs encode the empty password with or without its terminator.
-			if err = nil; p.checkMAC(file.MAC, safe, noPassword) == nil {
+			err = nil
+			if p.checkMAC(file.MAC, safe, noPassword) == nil {
 				*password = noPassword
 			}
 		}
@@ -285,7 +286,8 @@ func (p *Bundle) checkMAC(m macData, content []byte, password password) error {
 		key = derive(h, forMAC, password, m.Salt, m.Rounds, h().Size())
 	}
 	mac := hmac.New(h, key)
-	if mac.Write(content); !hmac.Equal(mac.Sum(nil), m.Digest.Sum) {
+	mac.Write(content)
+	if !hmac.Equal(mac.Sum(nil), m.Digest.Sum) {
 		return errDecryption
 	}
 	return nil

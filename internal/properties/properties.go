@@ -38,7 +38,8 @@ func Parse(b []byte) (entries []Entry) {
 		var joined strings.Builder
 		for continued(line) {
 			joined.WriteString(line[:len(line)-1])
-			if line = ""; i+1 < len(lines) {
+			line = ""
+			if i+1 < len(lines) {
 				i++
 				line = strings.TrimLeft(lines[i], blanks)
 			}

@@ -98,7 +98,8 @@ func TestSteadyClockIsConfirmed(t *testing.T) {
 	for hour := range 50 { // this clock is behind, and is not accepted while the others contradict it
 		m.Confirm(m.reading(), m.now.Add(year))
 		m.advance(0, 0)
-		if m.advance(time.Hour, 0); m.jumps.wall.Sub(m.now) != year {
+		m.advance(time.Hour, 0)
+		if m.jumps.wall.Sub(m.now) != year {
 			t.Fatalf("after %d hours, the time is %v ahead of a clock that is a year behind", hour, m.jumps.wall.Sub(m.now))
 		}
 	}

@@ -184,7 +184,8 @@ func (c command) dumpPair(stdin io.Reader, p *printer) error {
 			return err
 		}
 		defer func() { _ = done() }() // read-only
-		if in[i] = r; c.hex {
+		in[i] = r
+		if c.hex {
 			in[i] = newHexReader(r)
 		}
 	}

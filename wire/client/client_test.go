@@ -43,7 +43,8 @@ func TestErrorsNameTheOption(t *testing.T) {
 func TestUnusedTokenFileIsReported(t *testing.T) {
 	for mechanism, want := range map[string]bool{"": false, "oauthbearer": false, "SCRAM-SHA-512": true} {
 		var out strings.Builder
-		if WarnUnused(&out, mechanism, "token"); (out.Len() > 0) != want {
+		WarnUnused(&out, mechanism, "token")
+		if (out.Len() > 0) != want {
 			t.Errorf("with mechanism %q, the warning is %q", mechanism, &out)
 		}
 	}

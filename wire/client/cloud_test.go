@@ -113,7 +113,8 @@ func TestTokenRefresh(t *testing.T) {
 	var elapsed time.Duration
 	requests, down, start := 0, false, time.Now()
 	source := newTokenSource("provider", func() time.Time { return start.Add(elapsed) }, func(context.Context) (*oauth2.Token, error) {
-		if requests++; down {
+		requests++
+		if down {
 			return nil, errors.New("down")
 		}
 		return &oauth2.Token{AccessToken: fmt.Sprint("token ", requests), Expiry: time.Now().Add(100 * time.Hour)}, nil

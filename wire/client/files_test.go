@@ -77,8 +77,11 @@ func fileCases(t *testing.T) (cases []fileCase) {
 				c.refusal = strings.TrimSpace(refusal)
 			} else if property, ok := strings.CutPrefix(line, "java: "); ok {
 				c.java += property
-			} else if c.librdkafka += line; !strings.HasPrefix(line, "ssl.ca.") {
-				c.java += line
+			} else {
+				c.librdkafka += line
+				if !strings.HasPrefix(line, "ssl.ca.") {
+					c.java += line
+				}
 			}
 		}
 		cases = append(cases, c)

@@ -64,7 +64,8 @@ var extensionForm = regexp.MustCompile(`^[A-Za-z]+=[\x20-\x7e]+$`)
 func (p *Properties) extensions(l login) (map[string]string, error) {
 	all := map[string]string{}
 	add := func(property, name, value string) error {
-		if all[name] = value; name == "auth" || !extensionForm.MatchString(name+"="+value) {
+		all[name] = value
+		if name == "auth" || !extensionForm.MatchString(name+"="+value) {
 			return p.refuse(property, "a SASL extension needs a name of letters other than auth, and a value of printable ASCII")
 		}
 		return nil

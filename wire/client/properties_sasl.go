@@ -33,7 +33,8 @@ func (p *Properties) Credentials(flags Credentials) (s Security, err error) {
 		p.Ignore(byFlag, "sasl.mechanism")
 	}
 	complete := flags.TokenFile != "" || flags.User != "" && (flags.Password != "" || flags.PasswordFile != "")
-	if flags.Mechanism = mechanism; complete || mechanism != "" && loginModules[mechanism] == "" {
+	flags.Mechanism = mechanism
+	if complete || mechanism != "" && loginModules[mechanism] == "" {
 		p.ignoreGroup(SASL, byFlag)
 		return flags.Load()
 	}
@@ -106,7 +107,8 @@ func (p *Properties) password(l login, flags Credentials) (Security, error) {
 	if flags.User != "" {
 		p.Ignore(byFlag, "sasl.username")
 	}
-	if flags.User = cmp.Or(flags.User, user); flags.Password == "" && flags.PasswordFile == "" {
+	flags.User = cmp.Or(flags.User, user)
+	if flags.Password == "" && flags.PasswordFile == "" {
 		flags.Password = password
 	} else {
 		p.Ignore(byFlag, "sasl.password")

@@ -83,7 +83,8 @@ func TestLengths(t *testing.T) {
 		}
 	}
 	r := NewReader([]byte("\x00\x01ab"))
-	if r.String(false); r.Failed() || r.End() == nil {
+	r.String(false)
+	if r.Failed() || r.End() == nil {
 		t.Errorf("a byte left over: %v", r.Err())
 	}
 }
@@ -255,7 +256,8 @@ func TestStringsAreCharged(t *testing.T) {
 	} {
 		r := NewReader([]byte("\x03ab"))
 		before := r.budget
-		if c.read(&r); before-r.budget != c.cost || r.End() != nil {
+		c.read(&r)
+		if before-r.budget != c.cost || r.End() != nil {
 			t.Errorf("%s cost %d, want %d (%v)", c.name, before-r.budget, c.cost, r.End())
 		}
 	}

@@ -17,7 +17,8 @@ func checkChanges(t *testing.T, kind Type, policy Policy, changes []change) {
 			reasons, got := after.Check(level, policy, []Version{{3, before}}), ""
 			if len(reasons) > 0 {
 				r := reasons[0]
-				if got = strings.TrimSpace(r.Path + " " + r.Code); r.Version != 3 || r.Forward != (level == Forward) || r.Remedy == "" {
+				got = strings.TrimSpace(r.Path + " " + r.Code)
+				if r.Version != 3 || r.Forward != (level == Forward) || r.Remedy == "" {
 					t.Errorf("incomplete reason %#v", r)
 				}
 			}

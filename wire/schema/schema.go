@@ -157,7 +157,8 @@ func ParseStored(t Type, text string, references ...Reference) (*Schema, error) 
 	s.format.normal(h)
 	h.Write([]byte(t))
 	h.Sum(s.fingerprint[:0])
-	if s.literal = s.fingerprint; t != Protobuf || strings.Contains(s.text, "reserved") { // otherwise the forms are equal
+	s.literal = s.fingerprint
+	if t != Protobuf || strings.Contains(s.text, "reserved") { // otherwise the forms are equal
 		s.literal = sha256.Sum256(append(s.format.Canonical(), t...))
 	}
 	return s, nil

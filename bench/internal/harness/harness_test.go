@@ -65,7 +65,8 @@ func TestProducerLimitsRequestsInFlightAndStopsAtAnError(t *testing.T) {
 				func(time.Duration) { acked++ })
 		}()
 		for i, code := range []wire.ErrorCode{wire.CodeNone, wire.CodeCorruptMessage} {
-			if synctest.Wait(); len(received) != 2+i {
+			synctest.Wait()
+			if len(received) != 2+i {
 				t.Errorf("%d requests were sent after %d responses", len(received), i)
 			}
 			resp := &wire.ProduceResponse{Topics: []wire.ProduceResponseTopic{{Partitions: []wire.ProduceResponsePartition{{ErrorCode: code}}}}}

@@ -41,7 +41,8 @@ func diskSpace(dir string, need int64) (space Result, free int64) {
 		space.Current, space.Do = fmt.Sprintf("%s: %v", dir, err), "pass the test's data directory with --dir"
 		return space, -1
 	}
-	if space.Current, space.Passed = humanize.Bytes(free), free >= need; !space.Passed {
+	space.Current, space.Passed = humanize.Bytes(free), free >= need
+	if !space.Passed {
 		space.Do = "free some space or shorten the test: a full disk aborts it"
 	}
 	return space, free

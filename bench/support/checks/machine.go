@@ -312,7 +312,8 @@ func lockedMemory() Result {
 	if !ok {
 		return r
 	}
-	if r.Current = humanize.Bytes(int64(min(n, 1<<62))); n == unix.RLIM_INFINITY {
+	r.Current = humanize.Bytes(int64(min(n, 1<<62)))
+	if n == unix.RLIM_INFINITY {
 		r.Current = "unlimited"
 	}
 	if r.Passed = n >= minLockedMemory; !r.Passed {

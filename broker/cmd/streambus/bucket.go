@@ -224,7 +224,8 @@ Exit codes: 0 the backup is complete, 1 it is not, or the bucket cannot be read.
 		report, done := progressTo(c)
 		v, err := verifyBucket(ctx, at, backup.Verifier{Store: s, Deep: func(meta.TierKey) bool { return deep }, Parallel: bucketParallelism,
 			Archived: true, Progress: func(done, total int64) { report("verifying", done, total) }})
-		if done(); err != nil {
+		done()
+		if err != nil {
 			return err
 		}
 		if err := v.print(c, r.format); err != nil || len(v.Defects) == 0 {

@@ -126,7 +126,8 @@ func (j *jsonInput) document() (document []byte, err error) {
 		if err != nil && (err != io.EOF || len(document) == 0) {
 			return nil, err
 		}
-		if j.line++; depth <= 0 || inString || err != nil {
+		j.line++
+		if depth <= 0 || inString || err != nil {
 			return bytes.TrimRight(document, "\r\n"), nil
 		}
 	}

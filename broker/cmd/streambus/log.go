@@ -402,7 +402,8 @@ func repairDataDir(c *cobra.Command, dir string, f format, dry, allowDeleted boo
 	}
 	given = slices.DeleteFunc(given, func(s repair.Step) bool { return isInternalLog(s.To) })
 	more, err := repairLogs(c, dir, dry, giveUp)
-	if given = append(given, more...); err != nil {
+	given = append(given, more...)
+	if err != nil {
 		if len(given) > 0 {
 			err = errors.Join(printRows(c, f, given), err)
 		}

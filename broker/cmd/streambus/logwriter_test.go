@@ -63,7 +63,8 @@ func TestLogWriterOutlastsStalledReader(t *testing.T) {
 			_, _ = w.Write(line)
 			clear(line) // slog reuses its buffer
 		}
-		if w.flush(); time.Since(start) != logWriteWait+logFlushWait {
+		w.flush()
+		if time.Since(start) != logWriteWait+logFlushWait {
 			t.Errorf("the reader delayed the broker by %v", time.Since(start))
 		}
 		close(r.resume)

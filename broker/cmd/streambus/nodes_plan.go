@@ -136,7 +136,8 @@ func addrsOf(c *config.Config, i int) (p nodeAddrs, err error) {
 		if err != nil {
 			return p, err
 		}
-		if all = append(all, l.Name+"://"+at); p.clients == "" {
+		all = append(all, l.Name+"://"+at)
+		if p.clients == "" {
 			p.clients = at
 		}
 	}

@@ -54,7 +54,8 @@ the files belong to the owner of DIR or, if DIR is new, of its parent.
 		o.Store, o.At, o.Progress = s, at, report
 		o.Logger = slog.New(slog.NewTextHandler(terminalLog{c.ErrOrStderr()}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		r, err := restore.Run(ctx, o)
-		if done(); err != nil {
+		done()
+		if err != nil {
 			return err
 		}
 		if err := printRows(c, f, r.Topics()); err != nil {

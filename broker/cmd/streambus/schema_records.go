@@ -84,7 +84,8 @@ func (d *recordDecoder) warn(r *admin.Record, key, value content.Field) {
 	if why == "" {
 		return
 	}
-	if d.failed++; d.failed <= maxDecodeWarnings {
+	d.failed++
+	if d.failed <= maxDecodeWarnings {
 		fmt.Fprintf(d.log, "cannot decode the %s at offset %d of partition %d: %s\n", part, r.Offset, r.Partition, why)
 	}
 }

@@ -124,7 +124,8 @@ func (s settingChange) apply(ctx context.Context, registry *admin.Registry, sett
 	if err != nil {
 		return nil, "", err
 	}
-	if source = "default"; own != nil && subject != "" {
+	source = "default"
+	if own != nil && subject != "" {
 		source = "subject"
 	}
 	effective, err := registry.Setting(ctx, setting, subject, true)

@@ -89,10 +89,12 @@ func TestPropagateSkipsLaggard(t *testing.T) {
 	f.change()
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
-	if f.controller.c.Controller.Propagate(impatient); f.known().Lagging {
+	f.controller.c.Controller.Propagate(impatient)
+	if f.known().Lagging {
 		t.Error("marked as lagging by a canceled call")
 	}
-	if f.controller.c.Controller.Propagate(t.Context()); !f.known().Lagging {
+	f.controller.c.Controller.Propagate(t.Context())
+	if !f.known().Lagging {
 		t.Error("not marked as lagging")
 	}
 	f.held.Store(false)

@@ -177,7 +177,8 @@ func TestResignContinuesWithProgress(t *testing.T) {
 			create("large", placed...)
 			steps := 0
 			err := c.Lifecycle.TransferLeadership(t.Context(), func() {
-				if steps++; stuck && steps == chunks { // it gains more than it can give up in time
+				steps++
+				if stuck && steps == chunks { // it gains more than it can give up in time
 					create("late", placed...)
 				}
 			})

@@ -35,7 +35,8 @@ func isProperties(path string, b []byte) bool {
 func readYAML(path string, b []byte) (entries []entry, problems []string) {
 	at := 0
 	for line := range bytes.Lines(b) {
-		if at++; !utf8.Valid(line) {
+		at++
+		if !utf8.Valid(line) {
 			return nil, []string{fmt.Sprintf("%s:%d: it is not UTF-8: save it as UTF-8", path, at)}
 		}
 	}

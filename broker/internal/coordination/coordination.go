@@ -156,7 +156,8 @@ func followLeadership[C coordinators.Coordinator](ctx context.Context, c *Coordi
 		if e.Topic.Name != topic {
 			return
 		}
-		if assign(d, e); e.Kind == topics.Created && c.leaders.Standalone {
+		assign(d, e)
+		if e.Kind == topics.Created && c.leaders.Standalone {
 			loadErr = cmp.Or(d.AwaitLoaded(), checkOnline(e.Topic))
 		}
 	})

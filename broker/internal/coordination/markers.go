@@ -47,7 +47,8 @@ func (t waiterFunc) Done(err error) { t(err) }
 func (m *markers) WriteMarker(x txn.Marker, done func(error)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.waiting = append(m.waiting, pendingMarker{x, done}); m.busy < maxMarkerWorkers {
+	m.waiting = append(m.waiting, pendingMarker{x, done})
+	if m.busy < maxMarkerWorkers {
 		m.busy++
 		m.workers.Go(m.work)
 	}

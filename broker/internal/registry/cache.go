@@ -45,7 +45,8 @@ func (c *cache) add(key any, p parsed) {
 	if c.young.bytes+c.young.cost(p) > c.limit/2 {
 		c.old, c.young = c.young, generation{}
 	}
-	if c.young.add(key, p); c.young.bytes+c.old.bytes > c.limit {
+	c.young.add(key, p)
+	if c.young.bytes+c.old.bytes > c.limit {
 		c.old = generation{}
 	}
 }

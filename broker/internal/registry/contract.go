@@ -49,10 +49,12 @@ func withVersion(metadata json.RawMessage, number int64) json.RawMessage {
 	m := membersOf(metadata)
 	properties := members{}
 	_ = json.Unmarshal(m["properties"], &properties) // absent
-	if delete(properties, versionProperty); number > 0 {
+	delete(properties, versionProperty)
+	if number > 0 {
 		properties[versionProperty] = mustJSON(strconv.FormatInt(number, 10))
 	}
-	if m["properties"] = mustJSON(properties); len(properties) == 0 {
+	m["properties"] = mustJSON(properties)
+	if len(properties) == 0 {
 		delete(m, "properties")
 	}
 	return mustJSON(m)

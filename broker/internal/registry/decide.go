@@ -52,7 +52,8 @@ func (s *state) withRepairs(records []record) []record {
 		c.records = append(c.records, record{[]byte(marksKey), mustJSON(storedMarks{s.highest, s.lost, s.seen})})
 	}
 	for k := range s.orphans {
-		if c.erase(s, k); len(c.records) > maxRepairs {
+		c.erase(s, k)
+		if len(c.records) > maxRepairs {
 			break
 		}
 	}
@@ -141,7 +142,8 @@ func (s *state) decideDeleteSubject(subject string, permanent bool) (change, err
 			return change{}, Errorf(SubjectNotSoftDeleted,
 				"Subject '%s' was not deleted first before being permanently deleted.", subject)
 		}
-		if c.result.Versions = append(c.result.Versions, v.Number); permanent {
+		c.result.Versions = append(c.result.Versions, v.Number)
+		if permanent {
 			c.erase(s, key{kindSchema, subject, v.Number})
 		}
 	}

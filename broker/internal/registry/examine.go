@@ -163,7 +163,8 @@ func (x *examination) inherit() {
 	r := x.request
 	if live := x.live(); len(live) > 0 {
 		if r.Metadata == nil {
-			if r.Metadata = live[len(live)-1].Metadata; r.Properties()[versionProperty] != "" {
+			r.Metadata = live[len(live)-1].Metadata
+			if r.Properties()[versionProperty] != "" {
 				r.Metadata, x.numbered = withVersion(r.Metadata, 0), true
 			}
 		}
@@ -210,7 +211,8 @@ func (x *examination) conflicts(earlier []Version) (reasons []string, _ error) {
 // want.Number is Latest, only the latest version can satisfy it.
 func (x *examination) register(want Version, mayImport bool) (v Version, exists bool, err error) {
 	matching := x.versions
-	if x.numbered = x.numbered || want.Number != 0; want.Number == Latest {
+	x.numbered = x.numbered || want.Number != 0
+	if want.Number == Latest {
 		matching, want.Number = x.live(), 0
 		matching = matching[max(len(matching)-1, 0):]
 	}
@@ -224,7 +226,8 @@ func (x *examination) register(want Version, mayImport bool) (v Version, exists 
 	if err := x.mode.permit(want.Subject, mayImport); err != nil {
 		return v, false, err
 	}
-	if want.Schema = x.request; x.importing {
+	want.Schema = x.request
+	if x.importing {
 		return want, false, x.checkImport(want)
 	}
 	if want.ID > 0 {
@@ -240,7 +243,8 @@ func (x *examination) register(want Version, mayImport bool) (v Version, exists 
 	if v, exists, err = x.find(matching); exists || err != nil { // with the configured metadata and rules
 		return v, exists, err
 	}
-	if x.request.GUID = (schema.GUID{}); x.numbered || x.request.Properties()[versionProperty] != "" {
+	x.request.GUID = (schema.GUID{})
+	if x.numbered || x.request.Properties()[versionProperty] != "" {
 		x.request.Metadata = withVersion(x.request.Metadata, x.next)
 	}
 	reasons, err := x.conflicts(x.live())

@@ -157,7 +157,8 @@ func decodeBatches(got rpc.SchemaRecords, from int64) (_ []event, next int64) {
 			next = int64(b.BaseOffset())
 			break
 		}
-		if data = data[len(b):]; b.Control() || b.Count() == 0 {
+		data = data[len(b):]
+		if b.Control() || b.Count() == 0 {
 			continue
 		}
 		if b.Codec() != batch.None {

@@ -87,7 +87,8 @@ func (r *Registry) serveFetch(ctx context.Context, f rpc.SchemaFetch) (out rpc.S
 		return out, err
 	}
 	defer span.Release()
-	if out.Next = int64(span.Next()); span.Next() <= from {
+	out.Next = int64(span.Next())
+	if span.Next() <= from {
 		return out, fmt.Errorf("_schemas has no batch at offset %d", from)
 	}
 	out.Batches, err = span.AppendTo(nil)
@@ -260,7 +261,8 @@ func (r *Registry) commit(ctx context.Context, at *routed, l partition.Leadershi
 		return change{}, err
 	}
 	c, err := r.decideAt(end, decide)
-	if c.result.End = end.end; err != nil || len(c.records) == 0 {
+	c.result.End = end.end
+	if err != nil || len(c.records) == 0 {
 		return c, err
 	}
 	var builder batch.Builder

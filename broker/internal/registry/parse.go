@@ -151,7 +151,8 @@ func (p *parser) reference(s *Schema, w walk) (*schema.Schema, error) {
 	}
 	w[s] = true
 	whole, err := p.link(s, w)
-	if w[s] = false; err != nil {
+	w[s] = false
+	if err != nil {
 		return nil, err
 	}
 	out := whole.AsReference()

@@ -174,7 +174,8 @@ func (e *event) decodeKey(k []byte) error {
 	}
 	switch in.Kind {
 	case kindSchema:
-		if e.key.version = in.Version; in.Version < 1 || isScope(e.key.subject) {
+		e.key.version = in.Version
+		if in.Version < 1 || isScope(e.key.subject) {
 			return errors.New("the key has no subject or no version")
 		}
 	case kindContext:

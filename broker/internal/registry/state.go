@@ -96,16 +96,19 @@ func (s *state) apply(e event) {
 	subject := e.key.subject
 	switch e.key.kind {
 	case kindSchema:
-		if s.remove(subject, e.key.version, e); !e.tombstone {
+		s.remove(subject, e.key.version, e)
+		if !e.tombstone {
 			s.insert(&entry{Version: e.version, offset: e.offset})
 		}
 	case kindConfig:
 		s.bytes += configSize(e.config) - configSize(s.configs[subject])
-		if s.configs[subject] = e.config; e.tombstone {
+		s.configs[subject] = e.config
+		if e.tombstone {
 			delete(s.configs, subject)
 		}
 	case kindMode:
-		if s.modes[subject] = e.mode; e.tombstone {
+		s.modes[subject] = e.mode
+		if e.tombstone {
 			delete(s.modes, subject)
 		}
 	case kindDeleteSubject:
@@ -136,7 +139,8 @@ func (s *state) spell(e event) {
 		known, s.bytes = slices.Delete(known, at, at+1), s.bytes-int64(recordOverhead+len(e.spelling))
 	}
 	delete(s.orphans, e.key)
-	if s.spellings[e.key] = known; len(known) == 0 {
+	s.spellings[e.key] = known
+	if len(known) == 0 {
 		delete(s.spellings, e.key)
 	} else if e.tombstone {
 		s.orphans[e.key] = struct{}{}
@@ -216,13 +220,15 @@ func unlink[K comparable](index map[K][]*entry, k K, v *entry) {
 	if at := slices.Index(list, v); at >= 0 {
 		list = slices.Delete(list, at, at+1)
 	}
-	if index[k] = list; len(list) == 0 {
+	index[k] = list
+	if len(list) == 0 {
 		delete(index, k)
 	}
 }
 
 func (s *state) setConflict(v *entry, conflict bool) {
-	if v.conflict = conflict; conflict {
+	v.conflict = conflict
+	if conflict {
 		s.conflicts[v] = struct{}{}
 	} else {
 		delete(s.conflicts, v)

@@ -31,7 +31,8 @@ func (r *Registry) Validate(t *topics.Topic, attempt func(admit.Check) error, wa
 			}
 			return nil
 		}
-		if wait(func(ctx context.Context) { err = v.catchUp(ctx) }); err != nil {
+		wait(func(ctx context.Context) { err = v.catchUp(ctx) })
+		if err != nil {
 			return err
 		}
 	}
@@ -102,7 +103,8 @@ func (v *validation) catchUp(ctx context.Context) error {
 			c = v.r.parser.get(ctx, s)
 			v.parsedBytes += c.bytes
 		}
-		if v.parsed[s] = c; ctx.Err() != nil {
+		v.parsed[s] = c
+		if ctx.Err() != nil {
 			return fmt.Errorf("parsing the schemas of the batch: %w", context.Cause(ctx))
 		}
 	}
@@ -195,7 +197,8 @@ func (v *validator) lookUp(a *acceptance, f schema.Frame) (reason string) {
 		if err != nil {
 			return fmt.Sprintf("the %s has %v, which gives no record name: %.200s", v.side, a.id, err)
 		}
-		if subject = a.record; v.strategy == config.TopicRecordNameStrategy {
+		subject = a.record
+		if v.strategy == config.TopicRecordNameStrategy {
 			subject = v.topic + "-" + a.record
 		}
 	}

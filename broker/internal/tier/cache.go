@@ -149,7 +149,8 @@ func (c *cache) add(keys []key, sizes []int64) (added []*entry) {
 func (c *cache) addAhead(keys []key, sizes []int64, limit int64) []*entry {
 	var size int64
 	for n, k := range keys {
-		if size += c.cost(sizes[n]); c.find(k) != nil {
+		size += c.cost(sizes[n])
+		if c.find(k) != nil {
 			return nil
 		}
 	}
@@ -184,7 +185,8 @@ func (c *cache) makeEvictable(e *entry) {
 // remove evicts a downloaded entry.
 func (c *cache) remove(e *entry) {
 	c.touch(e)
-	if e.in.Remove(e.element); e.in == &c.kept {
+	e.in.Remove(e.element)
+	if e.in == &c.kept {
 		c.inKept -= e.size
 	}
 	c.bytes -= e.size

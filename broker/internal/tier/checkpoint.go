@@ -48,7 +48,8 @@ func (c *checkpoint) update(at meta.TierKey, change func(*format.Known)) {
 	defer c.mu.Unlock()
 	old := c.all[at]
 	next := old
-	if change(&next); next.Times != old.Times || !slices.Equal(next.Suspects, old.Suspects) {
+	change(&next)
+	if next.Times != old.Times || !slices.Equal(next.Suspects, old.Suspects) {
 		next.Topic, next.Partition = at.Topic, at.Partition
 		c.all[at] = next
 		c.markDirty()
@@ -107,11 +108,13 @@ func (c *checkpoint) run(ctx context.Context, fsys disk.FS, dir string, logger *
 		}
 		err := c.save(fsys, dir)
 		if err != nil {
-			if c.markDirty(); !failing {
+			c.markDirty()
+			if !failing {
 				logger.Warn("cannot write the checkpoint of tiered storage; retrying", "err", err)
 			}
 		}
-		if failing = err != nil; ctx.Err() != nil {
+		failing = err != nil
+		if ctx.Err() != nil {
 			return
 		}
 	}

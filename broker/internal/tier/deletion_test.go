@@ -108,7 +108,8 @@ func TestPointerTrimsOnlyCommittedRecords(t *testing.T) {
 		}
 		for _, c := range []struct{ high, start batch.Offset }{{4, 0}, {5, 5}} {
 			l.log.high = c.high
-			if l.observe(time.Now(), w.tier, w.settings); l.log.start != c.start {
+			l.observe(time.Now(), w.tier, w.settings)
+			if l.log.start != c.start {
 				t.Errorf("with the high watermark at %d, the log starts at %d", c.high, l.log.start)
 			}
 		}
@@ -133,7 +134,8 @@ func TestUploadedOffsetNeedsATrustedCopy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, l := inBothTiers(t, topics.Tier{Enabled: true, Compact: true}, time.Now().UnixMilli())
 			c.arrange(w, l)
-			if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != c.uploaded || l.log.ahead != c.ahead {
+			l.observe(time.Now(), w.tier, w.settings)
+			if l.log.uploaded != c.uploaded || l.log.ahead != c.ahead {
 				t.Errorf("%s: the engine may delete up to %d, and compact above that: %t", c.name, l.log.uploaded, l.log.ahead)
 			}
 		})
@@ -232,7 +234,8 @@ func TestManifestOutlivesFailedReads(t *testing.T) {
 			w, l := inBothTiers(t, topics.Tier{Enabled: true}, time.Now().UnixMilli())
 			before := w.pointer()
 			l.store = &forgetful{&w.objects, script}
-			if w.settle(); (w.pointer() != before) != lost {
+			w.settle()
+			if (w.pointer() != before) != lost {
 				t.Errorf("%s: the pointer was %+v, and is %+v", script, before, w.pointer())
 			}
 		})

@@ -265,7 +265,8 @@ func (r *Reader) readAhead(p format.Partition, m *format.Manifest, from, localSt
 	for o, err := range objectsOf(m, from, func(ref format.PageRef) (*format.Page, error) {
 		return loadAhead[*format.Page](r, r.pageSource(p, ref))
 	}) {
-		if objects++; err != nil || left <= -window || o.Base >= localStart || objects > maxObjectsAhead {
+		objects++
+		if err != nil || left <= -window || o.Base >= localStart || objects > maxObjectsAhead {
 			return
 		}
 		t, err := tableOf(o, func() (*format.Table, error) { return loadAhead[*format.Table](r, r.tableSource(p, o)) })
@@ -275,7 +276,8 @@ func (r *Reader) readAhead(p format.Partition, m *format.Manifest, from, localSt
 		}
 		name, n := p.Log(o), t.Find(from)
 		for ; n < len(t.Chunks) && t.Chunks[n].Base < localStart && left > 0; n++ {
-			if left -= t.Chunks[n].Size; r.cache.expect(key{name, n}, window) {
+			left -= t.Chunks[n].Size
+			if r.cache.expect(key{name, n}, window) {
 				continue
 			}
 			end := runEnd(t, n, requestBytes(window), localStart, func(n int) bool { return r.cache.expect(key{name, n}, window) })

@@ -92,7 +92,8 @@ func (m *Manager) awaitOwnership(ctx context.Context) {
 
 func (m *Manager) checkOwner(ctx context.Context) error {
 	b, err := bucket.ReadAll(ctx, m.store, format.ClusterName, 1<<10)
-	if m.outage.note(err, time.Now()); err != nil {
+	m.outage.note(err, time.Now())
+	if err != nil {
 		return err
 	}
 	found, err := format.DecodeCluster(b)

@@ -184,7 +184,8 @@ func (m *Manager) poll(ctx context.Context, now time.Time) {
 	for _, t := range m.o.Topics.All() {
 		for n := range t.Partitions {
 			if r := t.Refill(n); r != nil {
-				if refilling[r] = true; !m.refilling[r] {
+				refilling[r] = true
+				if !m.refilling[r] {
 					m.running.Go(func() { m.refill(ctx, t, int32(n), r) })
 				}
 			}

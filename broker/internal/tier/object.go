@@ -38,7 +38,8 @@ func (l *leader) cut(ctx context.Context, from, limit batch.Offset) (x extent, f
 		}
 		span, err := l.log.Read(x.end, limit, int(min(room, format.ChunkBytes)))
 		size, next := int64(span.Size()), span.Next()
-		if span.Release(); err == nil { // the read has verified those bytes
+		span.Release()
+		if err == nil { // the read has verified those bytes
 			err = l.log.PaceUpload(ctx, int(size))
 		}
 		switch {
@@ -81,7 +82,8 @@ func (r *round) uploadRange(ctx context.Context, from, limit batch.Offset, all b
 			break
 		}
 		x, full, cutErr := r.cut(ctx, from, limit)
-		if err, drained = cutErr, cutErr == nil && !full && (all || x.size == 0); err != nil || x.size == 0 || !full && !all {
+		err, drained = cutErr, cutErr == nil && !full && (all || x.size == 0)
+		if err != nil || x.size == 0 || !full && !all {
 			r.puts.release()
 			break
 		}

@@ -90,7 +90,8 @@ func (r *round) check(ctx context.Context) (d damage, err error) {
 	if d.cause != nil || d.suspects[manifest] {
 		d.from, d.to = local, r.next.End
 	}
-	if err = r.checkObjects(ctx, &d); d.cause != nil {
+	err = r.checkObjects(ctx, &d)
+	if d.cause != nil {
 		r.suspect(manifest) // until the repair is committed
 	}
 	return d, err
@@ -103,7 +104,8 @@ func (r *round) checkObjects(ctx context.Context, d *damage) error {
 		if !defective(err) {
 			return err
 		}
-		if d.bad[o.Base] = true; d.cause == nil {
+		d.bad[o.Base] = true
+		if d.cause == nil {
 			d.cause = err
 		}
 		return nil
@@ -118,7 +120,8 @@ func (r *round) checkObjects(ctx context.Context, d *damage) error {
 			return errNotLost
 		}
 		if err != nil {
-			if page, d.unread[ref.Base] = r.standIn(ref), ref; note(page.Objects[0], err) != nil {
+			page, d.unread[ref.Base] = r.standIn(ref), ref
+			if note(page.Objects[0], err) != nil {
 				return err
 			}
 		}

@@ -86,10 +86,12 @@ func (l *leader) begin(ctx context.Context) (*round, error) {
 	stamp := format.Stamp(at.Manifest)
 	m, err := loadDirect[*format.Manifest](ctx, l.Reader, l.manifestSource(l.name, stamp))
 	if defective(err) {
-		if l.suspect(l.name.Manifest(stamp)); !suspected { // the leader epochs are lost with it, so one response is not enough
+		l.suspect(l.name.Manifest(stamp))
+		if !suspected { // the leader epochs are lost with it, so one response is not enough
 			return nil, err
 		}
-		if r.lost, r.changed = true, true; at.Start < at.End {
+		r.lost, r.changed = true, true
+		if at.Start < at.End {
 			r.m.Pages = []format.PageRef{{Base: at.Start, End: at.End, Stamp: stamp, Size: max(at.Bytes, 1),
 				MaxTimestamp: at.MaxTimestamp, Lost: true}}
 		}
@@ -210,7 +212,8 @@ func (l *leader) holdCompaction(all bool) (release func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.uploading, l.rewriting = true, all
-	if l.log.SetCompactAhead(false); all {
+	l.log.SetCompactAhead(false)
+	if all {
 		l.log.SetUploaded(0)
 	}
 	return func() {
@@ -235,7 +238,8 @@ func (r *round) rewrite(ctx context.Context, op decisions.PointerOp, now time.Ti
 		return err
 	}
 	r.m.Cleaned = cleaned
-	if r.m.Pages, r.m.Objects, r.m.Open, r.changed = nil, nil, nil, true; op == decisions.Replace {
+	r.m.Pages, r.m.Objects, r.m.Open, r.changed = nil, nil, nil, true
+	if op == decisions.Replace {
 		r.logger.Warn("the compacted log has diverged from the bucket; replacing the remote log", "remote_end_offset", r.next.End)
 		r.m.Epochs, r.next.Start, r.next.End, r.next.LastEpoch = nil, from, from, batch.NoEpoch
 	}
@@ -310,7 +314,8 @@ func (r *round) finish(ctx context.Context, op decisions.PointerOp) error {
 	r.cache.drop(key{name: r.name.Manifest(format.Stamp(r.base))})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.orphans = false; op == decisions.Replace {
+	r.orphans = false
+	if op == decisions.Replace {
 		r.diverged, r.drained = false, 0
 	}
 	return nil
@@ -383,7 +388,8 @@ func (l *leader) put(ctx context.Context, name string, body bucket.Body) error {
 	}
 	if ctx.Err() == nil {
 		l.stats.uploads.count(body.Size, err)
-		if l.congestion.note(err); err == nil || errors.Is(err, bucket.ErrStalled) { // other errors may be the local log's
+		l.congestion.note(err)
+		if err == nil || errors.Is(err, bucket.ErrStalled) { // other errors may be the local log's
 			l.outage.note(err, time.Now())
 		}
 	}

@@ -151,7 +151,8 @@ func (w *world) lead(log *modelLog) {
 		congestion:  &congestion{configured: func() int { return 1 }},
 		puts:        &semaphore{limit: func() int { return 1 }}, throttle: &throttle{rate: func() int64 { return math.MaxInt64 }}}
 	u.known.all = maps.Clone(w.reader.known.all) // as after a restart
-	if w.reader.known = u.known; w.seed%2 == 0 {
+	w.reader.known = u.known
+	if w.seed%2 == 0 {
 		u.objectBytes = 2 << 10
 	}
 	w.leaders = append(w.leaders, &simLeader{leader: u.newLeader(simPartition, epoch, racingLog{log, w}, w.tier), log: log})
@@ -238,7 +239,8 @@ func (w *world) produce() {
 		log.open = &modelTxn{AbortedTxn: engine.AbortedTxn{ProducerID: batch.ProducerID(w.rand.Int64()), First: log.end}}
 		r.txn, r.open = log.open, true
 	case log.open != nil:
-		if r.txn, r.open = log.open, w.chance(0.7); !r.open {
+		r.txn, r.open = log.open, w.chance(0.7)
+		if !r.open {
 			log.open.Last, log.open.aborted, log.open = log.end, w.chance(0.5), nil
 		}
 	}
@@ -289,14 +291,16 @@ func (w *world) elect() {
 		end = max(reach, old.start)
 		log = &modelLog{start: end, end: end, high: end}
 	}
-	if w.history = below(w.history, end); w.tier.Compact && end < old.cleaned {
+	w.history = below(w.history, end)
+	if w.tier.Compact && end < old.cleaned {
 		w.history = slices.Clone(log.records) // the local log wins
 	}
 	w.lead(log)
 }
 
 func (w *world) round(l *simLeader) {
-	if time.Sleep(time.Duration(w.rand.IntN(1500)) * time.Millisecond); l.busy {
+	time.Sleep(time.Duration(w.rand.IntN(1500)) * time.Millisecond)
+	if l.busy {
 		l.observe(time.Now(), w.tier, w.settings)
 		return
 	}
@@ -318,7 +322,8 @@ func (w *world) round(l *simLeader) {
 // propose is a leader's commit. It may be lost, take effect late, or take effect and report a failure.
 func (w *world) propose(_ context.Context, c decisions.PointerCommit) error {
 	if l := w.current(); c.Op == decisions.AdvanceStart && c.Epoch == l.epoch && !w.tier.Compact {
-		if w.seen["retention"]++; w.tier.RetentionBytes == 0 || sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
+		w.seen["retention"]++
+		if w.tier.RetentionBytes == 0 || sizeOf(from(w.history, c.Pointer.Start)) < w.tier.RetentionBytes {
 			w.violation("R5", "retention deletes up to %d, which leaves less than its limit", c.Pointer.Start)
 		}
 	}
@@ -338,7 +343,8 @@ func (w *world) propose(_ context.Context, c decisions.PointerCommit) error {
 func (w *world) commit(c decisions.PointerCommit) error {
 	before := w.pointer()
 	changes, errs := decisions.CommitPointers(w.image, []decisions.PointerCommit{c})
-	if w.apply(changes); errs[0] != nil {
+	w.apply(changes)
+	if errs[0] != nil {
 		w.seen["rejected commit"]++
 		return errs[0]
 	}
@@ -400,12 +406,14 @@ func (w *world) checkBucket() {
 	at, got := w.pointer(), []*record(nil)
 	_, objects := w.referenced()
 	for _, o := range objects {
-		if w.seen["merge"] += o.Level; o.TableSize > 0 {
+		w.seen["merge"] += o.Level
+		if o.TableSize > 0 {
 			w.stored(simPartition.Chunks(o))
 		}
 		for rest := w.stored(simPartition.Log(o)); len(rest) > 0; {
 			b, _ := batch.First(rest)
-			if rest = rest[len(b):]; b.BaseOffset() < at.Start || b.BaseOffset() >= o.End {
+			rest = rest[len(b):]
+			if b.BaseOffset() < at.Start || b.BaseOffset() >= o.End {
 				continue
 			}
 			if same := from(w.history, b.BaseOffset()); len(same) > 0 && bytes.Equal(same[0].Batch, b) {
@@ -418,7 +426,8 @@ func (w *world) checkBucket() {
 	state := func(all []*record) map[string]string {
 		m := map[string]string{}
 		for _, r := range all {
-			if m[r.key] = r.value; r.value == "" {
+			m[r.key] = r.value
+			if r.value == "" {
 				delete(m, r.key)
 			}
 		}
@@ -532,7 +541,8 @@ func (w *world) drain() {
 	w.calm, w.faults, l.log.high = true, 0, l.log.end
 	time.Sleep(2 * errorTime)
 	for n := 0; w.pointer().End != l.log.end || l.plan(time.Now(), w.settings).due(); n++ {
-		if w.round(l); n == 200 {
+		w.round(l)
+		if n == 200 {
 			w.violation("R5", "the backlog up to %d does not drain", l.log.end)
 		}
 	}

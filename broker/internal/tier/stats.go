@@ -16,7 +16,8 @@ type Requests struct{ Total, Failed, Bytes uint64 }
 type requestCounters struct{ total, failed, bytes atomic.Uint64 }
 
 func (c *requestCounters) count(bytes int64, err error) {
-	if c.total.Add(1); err != nil {
+	c.total.Add(1)
+	if err != nil {
 		c.failed.Add(1)
 	} else {
 		c.bytes.Add(uint64(bytes))
@@ -84,7 +85,8 @@ func (m *Manager) Stats() Stats {
 		if hold == (status.Hold{}) && bytes > 0 && t.name.Topic != topics.SchemasTopic && m.schemasLate.Load() {
 			hold.Reason = "the upload of " + topics.SchemasTopic
 		}
-		if topic.Hold = cmp.Or(topic.Hold, hold); hold.Setting == "" {
+		topic.Hold = cmp.Or(topic.Hold, hold)
+		if hold.Setting == "" {
 			s.Overdue = max(s.Overdue, age-m.settings().UploadInterval)
 		}
 		topic.RemoteBytes += t.pointer().Bytes

@@ -193,10 +193,12 @@ func TestSuspectsSurviveARestart(t *testing.T) {
 		w.lead(l.log)
 		l = w.current()
 		l.outage.confirmed.Store(true)
-		if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != 0 {
+		l.observe(time.Now(), w.tier, w.settings)
+		if l.log.uploaded != 0 {
 			t.Errorf("in an outage, local retention may delete up to %d", l.log.uploaded)
 		}
-		if w.settle(); len(l.known.get(l.key()).Suspects) > 0 {
+		w.settle()
+		if len(l.known.get(l.key()).Suspects) > 0 {
 			t.Errorf("after a check, the checkpoint has %+v", l.known.get(l.key()))
 		}
 	})
@@ -238,7 +240,8 @@ func TestNewReplicaLearnsTheTimeBound(t *testing.T) {
 		if !log.mayBeRemote(newest + 1) {
 			t.Error("the replica trusts a bound that it cannot have")
 		}
-		if w.settle(); !log.mayBeRemote(newest) || log.mayBeRemote(newest+1) {
+		w.settle()
+		if !log.mayBeRemote(newest) || log.mayBeRemote(newest+1) {
 			t.Errorf("the bound is %+v, want %d", log.r.known.get(log.key()).Times, newest)
 		}
 	})
@@ -346,7 +349,8 @@ func (w *world) extend(end batch.Offset) {
 // settle runs rounds until none is due.
 func (w *world) settle() {
 	for n := 0; n < 3 || w.current().plan(time.Now().Add(time.Hour), w.settings).due(); n++ {
-		if w.round(w.current()); n == 100 {
+		w.round(w.current())
+		if n == 100 {
 			w.t.Fatal("the rounds do not end")
 		}
 	}
@@ -381,7 +385,8 @@ func TestLostObjects(t *testing.T) {
 					for name, exists := range names {
 						if exists && strings.HasSuffix(name, suffix) {
 							saved[name] = w.stored(name)
-							if _ = w.objects.Delete(t.Context(), name); how == "corrupt" {
+							_ = w.objects.Delete(t.Context(), name)
+							if how == "corrupt" {
 								_ = w.objects.Put(t.Context(), name, bucket.Bytes([]byte("{}")))
 							}
 						}
@@ -392,11 +397,13 @@ func TestLostObjects(t *testing.T) {
 					l := w.current()
 					l.commit = w.commitUnchecked
 					w.tier.LocalBytes = 1
-					if l.observe(time.Now(), w.tier, w.settings); log.uploaded > local {
+					l.observe(time.Now(), w.tier, w.settings)
+					if log.uploaded > local {
 						t.Fatalf("before any check, the engine may delete up to %d", log.uploaded)
 					}
 					w.extend(uploaded + 5)
-					if w.settle(); log.uploaded < uploaded || w.pointer().End != log.end {
+					w.settle()
+					if log.uploaded < uploaded || w.pointer().End != log.end {
 						t.Fatalf("the engine may delete up to %d, and the pointer is %+v", log.uploaded, w.pointer())
 					}
 					_ = log.Trim(log.uploaded)
@@ -427,11 +434,13 @@ func TestLostObjects(t *testing.T) {
 					}
 					w.tier.RetentionBytes = sizeOf(w.history[1:]) - sizeOf(w.history[:2]) + 1 // too much to spare the first object
 					w.lead(log)
-					if w.settle(); w.pointer().Start != 0 || w.pointer().Bytes > sizeOf(w.history) {
+					w.settle()
+					if w.pointer().Start != 0 || w.pointer().Bytes > sizeOf(w.history) {
 						t.Errorf("records count twice: of %d bytes, the pointer is %+v", sizeOf(w.history), w.pointer())
 					}
 					w.tier.RetentionBytes = sizeOf(w.history[local:]) // the clipped object can go too
-					if w.settle(); w.pointer().Start != local && how != "missing, and cached" {
+					w.settle()
+					if w.pointer().Start != local && how != "missing, and cached" {
 						t.Errorf("with room for the records from %d on, the pointer is %+v", local, w.pointer())
 					}
 				})
@@ -455,7 +464,8 @@ func TestRetentionAfterLostManifest(t *testing.T) {
 		w.lead(l.log)
 		for _, kept := range []batch.Offset{10, 4} {
 			w.tier.RetentionBytes = sizeOf(from(w.history, 30-kept))
-			if w.settle(); w.pointer().Start != 30-kept || w.pointer().Bytes != w.tier.RetentionBytes {
+			w.settle()
+			if w.pointer().Start != 30-kept || w.pointer().Bytes != w.tier.RetentionBytes {
 				t.Fatalf("with room for %d records of 30, the pointer is %+v", kept, w.pointer())
 			}
 		}
@@ -495,11 +505,13 @@ func TestHousekeepingInAnOutage(t *testing.T) {
 		l.store, w.tier.LocalBytes = store, 1
 		w.extend(9)
 		w.round(l)
-		if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != 6 || !l.log.ahead {
+		l.observe(time.Now(), w.tier, w.settings)
+		if l.log.uploaded != 6 || !l.log.ahead {
 			t.Errorf("local retention may delete up to %d; compaction continues: %t", l.log.uploaded, l.log.ahead)
 		}
 		l.suspect("an object")
-		if l.observe(time.Now(), w.tier, w.settings); l.log.uploaded != 0 {
+		l.observe(time.Now(), w.tier, w.settings)
+		if l.log.uploaded != 0 {
 			t.Errorf("with a suspect, local retention may delete up to %d", l.log.uploaded)
 		}
 
@@ -519,7 +531,8 @@ func TestCongestion(t *testing.T) {
 		err   error
 		limit int
 	}{{bucket.ErrStalled, 5}, {bucket.ErrStalled, 2}, {bucket.ErrRejected, 2}, {bucket.ErrStalled, 1}, {bucket.ErrStalled, 1}, {nil, 2}} {
-		if c.note(step.err); c.limit() != step.limit {
+		c.note(step.err)
+		if c.limit() != step.limit {
 			t.Errorf("step %d: the limit is %d", n, c.limit())
 		}
 	}
@@ -550,7 +563,8 @@ func TestAFewFailuresAreNoOutage(t *testing.T) {
 		want   bool
 	}{{0, busy, false}, {4, busy, false}, {5, nil, false}, {6, busy, false}, {11, busy, true}, {12, bucket.ErrNotFound, false},
 		{13, busy, false}} {
-		if o.note(step.err, start.Add(step.minute*time.Minute)); o.confirmed.Load() != step.want {
+		o.note(step.err, start.Add(step.minute*time.Minute))
+		if o.confirmed.Load() != step.want {
 			t.Errorf("after %v in minute %d, the outage is confirmed: %t", step.err, step.minute, !step.want)
 		}
 	}

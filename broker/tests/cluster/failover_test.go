@@ -102,7 +102,8 @@ func (w *steadyWriter) run(ctx context.Context) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			now := time.Now()
-			if w.acked++; w.acked > 1 {
+			w.acked++
+			if w.acked > 1 {
 				w.gap = max(w.gap, now.Sub(w.last))
 			}
 			w.last = now

@@ -97,7 +97,8 @@ func TestIsolatedLeader(t *testing.T) {
 	for timestamp, want := range map[int64]wire.ErrorCode{-1: deposed, harness.MaxTimeOffset: deposed, math.MaxInt64: deposed,
 		harness.EarliestOffset: 0, 1: 0} {
 		var resp wire.ListOffsetsResponse
-		if raw.Call(11, harness.ListOffsetsRequest("orders", 0, timestamp), &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
+		raw.Call(11, harness.ListOffsetsRequest("orders", 0, timestamp), &resp)
+		if resp.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("ListOffsets(%d): %+v, want %v", timestamp, resp, want)
 		}
 	}

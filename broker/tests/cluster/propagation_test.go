@@ -30,7 +30,8 @@ func TestChangesAreSeenEverywhere(t *testing.T) {
 			{ResourceType: 2, ResourceName: "t",
 				Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "retention.ms", Value: &want}}}}}
 		var done wire.IncrementalAlterConfigsResponse
-		if changer.Call(1, &set, &done); done.Responses[0].ErrorCode != wire.CodeNone {
+		changer.Call(1, &set, &done)
+		if done.Responses[0].ErrorCode != wire.CodeNone {
 			t.Fatal(done.Responses[0].ErrorCode)
 		}
 		var got wire.DescribeConfigsResponse
@@ -45,7 +46,8 @@ func TestChangesAreSeenEverywhere(t *testing.T) {
 			Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: &name}},
 			Ops:    []wire.AlterClientQuotasRequestOp{{Key: "producer_byte_rate", Value: 1000}}}}}, &quotas)
 		var all wire.DescribeClientQuotasResponse
-		if asked.Call(1, &wire.DescribeClientQuotasRequest{}, &all); len(all.Entries) != i+1 {
+		asked.Call(1, &wire.DescribeClientQuotasRequest{}, &all)
+		if len(all.Entries) != i+1 {
 			t.Errorf("change %d: %d quotas are described", i, len(all.Entries))
 		}
 	}
@@ -98,7 +100,8 @@ func TestChangeWaitsForSlowBroker(t *testing.T) {
 		Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: -1, ReplicationFactor: -1,
 			Assignments: []wire.CreateTopicsRequestAssignment{{BrokerIDs: []int32{from}}}}}}
 	var made wire.CreateTopicsResponse
-	if harness.Dial(t, c.Brokers[controllerIndex].Endpoint).Call(7, &create, &made); made.Topics[0].ErrorCode != wire.CodeNone {
+	harness.Dial(t, c.Brokers[controllerIndex].Endpoint).Call(7, &create, &made)
+	if made.Topics[0].ErrorCode != wire.CodeNone {
 		t.Fatal(made.Topics[0].ErrorCode)
 	}
 	shows("creation", from)

@@ -55,7 +55,8 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 
 			var victim int
 			testenv.Eventually(t, "the victim leads a partition", func() bool {
-				if victim = int(harness.AwaitController(t, cl)) - 1; !controls {
+				victim = int(harness.AwaitController(t, cl)) - 1
+				if !controls {
 					victim = (victim + 1) % 3
 				}
 				return slices.ContainsFunc(harness.AwaitFullISR(t, adm, "orders"),

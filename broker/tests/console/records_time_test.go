@@ -98,7 +98,8 @@ func checkTimeSearch(b *harness.Broker, events []*kgo.Record, at time.Time) {
 
 		slices.Sort(want)
 		for where, got := range map[string][]string{"page": listed, "export": exported(v, "t", query), "command": printed} {
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				b.T.Errorf("%s, in the %s:\n got %v\nwant %v", query, where, got, want)
 			}
 		}

@@ -185,7 +185,8 @@ func TestShareRedriveConcurrently(t *testing.T) {
 			}
 		})
 	}
-	if running.Wait(); len(q.records("jobs")) != 2*len(jobs) {
+	running.Wait()
+	if len(q.records("jobs")) != 2*len(jobs) {
 		t.Errorf("%d jobs came back as %d", len(jobs), len(q.records("jobs"))-len(jobs))
 	}
 
@@ -199,7 +200,8 @@ func TestShareRedriveConcurrently(t *testing.T) {
 	var warnings []string
 	_, err = q.root.Redrive(t.Context(), admin.RedriveOptions{Group: q.name, Again: true, DryRun: true,
 		Warn: func(text string) { warnings = append(warnings, text) }})
-	if q.must(err); len(warnings) != 2 || !strings.Contains(warnings[0], "compacted") || !strings.Contains(warnings[1], "partitions were added") {
+	q.must(err)
+	if len(warnings) != 2 || !strings.Contains(warnings[0], "compacted") || !strings.Contains(warnings[1], "partitions were added") {
 		t.Errorf("the warnings are %q", warnings)
 	}
 

@@ -119,7 +119,8 @@ func TestClockJumps(t *testing.T) {
 		}
 		f.EachRecord(func(r *kgo.Record) {
 			i := seen[r.Topic]
-			if seen[r.Topic]++; r.Offset != int64(i) || !strings.HasPrefix(string(r.Value), fmt.Sprint(i, " ")) {
+			seen[r.Topic]++
+			if r.Offset != int64(i) || !strings.HasPrefix(string(r.Value), fmt.Sprint(i, " ")) {
 				t.Errorf("%s: record %d is at %d: %.10s", r.Topic, i, r.Offset, r.Value)
 				return
 			}
@@ -345,7 +346,8 @@ func TestOneClockDatesEverything(t *testing.T) {
 			t.Fatalf("%v records are missing: %v", missing, err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			if missing[r.Topic]--; (time.Since(r.Timestamp) - year).Abs() > time.Hour {
+			missing[r.Topic]--
+			if (time.Since(r.Timestamp) - year).Abs() > time.Hour {
 				t.Errorf("offset %d of %s is dated %v", r.Offset, r.Topic, r.Timestamp)
 			}
 		})

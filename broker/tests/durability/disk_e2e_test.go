@@ -38,7 +38,8 @@ func TestFullDisk(t *testing.T) {
 	commit.Default()
 	commit.GroupID, commit.Topics = "g",
 		[]wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
-	if c.Call(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+	c.Call(8, commit, &committed)
+	if committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 		t.Errorf("offset commit failed despite the reserve: %v", committed.Topics[0].Partitions[0].ErrorCode)
 	}
 	if err := os.Remove(ballast); err != nil {

@@ -48,7 +48,8 @@ func TestDiskStallFailsOver(t *testing.T) {
 			}
 			testenv.Eventually(t, "the broker leads a partition", func() bool {
 				harness.AwaitFullISR(t, adm, "orders")
-				if i = int(harness.AwaitController(t, cl)) - 1; !controls {
+				i = int(harness.AwaitController(t, cl)) - 1
+				if !controls {
 					i = (i + 1) % 3
 				}
 				return leads() > 0

@@ -32,7 +32,8 @@ func fillsUp(c *harness.RawConn, topic string, produce func() wire.ProduceRespon
 		c.T.Fatalf("on the full disk: %v, %v; want a retriable error that says so", refused.ErrorCode, refused.ErrorMessage)
 	}
 	var fetched wire.FetchResponse
-	if c.Call(11, harness.FetchRequest(topic, 0, 0), &fetched); fetched.Topics[0].Partitions[0].HighWatermark != taken ||
+	c.Call(11, harness.FetchRequest(topic, 0, 0), &fetched)
+	if fetched.Topics[0].Partitions[0].HighWatermark != taken ||
 		len(fetched.Topics[0].Partitions[0].Records) == 0 {
 		c.T.Errorf("reads fail: %+v", fetched.Topics[0].Partitions[0].ErrorCode)
 	}
@@ -72,7 +73,8 @@ func TestFailedDisk(t *testing.T) {
 		t.Errorf("after the disk failed: %+v", p)
 	}
 	var fetched wire.FetchResponse
-	if waiting.Recv(11, poll, &fetched); fetched.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
+	waiting.Recv(11, poll, &fetched)
+	if fetched.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("the long poll: %+v", fetched.Topics[0].Partitions[0])
 	}
 	if err := b.Run(harness.Context(t)); !errors.Is(err, engine.ErrFailed) || !errors.Is(err, harness.ErrInjected) {
@@ -81,8 +83,9 @@ func TestFailedDisk(t *testing.T) {
 	b.Stop()
 
 	b = harness.Start(t, dir)
-	if harness.Dial(t, b.Endpoint).Call(11, harness.FetchRequest("t", 0, 0),
-		&fetched); !bytes.Contains(fetched.Topics[0].Partitions[0].Records, []byte("kept")) {
+	harness.Dial(t, b.Endpoint).Call(11, harness.FetchRequest("t", 0, 0),
+		&fetched)
+	if !bytes.Contains(fetched.Topics[0].Partitions[0].Records, []byte("kept")) {
 		t.Error("the record acknowledged before is gone")
 	}
 }

@@ -66,7 +66,8 @@ func TestCompletelyFullDisk(t *testing.T) {
 		t.Errorf("the failpoint connection outlives the broker: %v", err)
 	}
 	br = harness.Start(t, dir)
-	if c = harness.Dial(t, br.Endpoint); produce().BaseOffset != taken+2 {
+	c = harness.Dial(t, br.Endpoint)
+	if produce().BaseOffset != taken+2 {
 		t.Error("after a restart something is missing")
 	}
 }

@@ -112,7 +112,8 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 			break
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			if seen[string(r.Value)]++; w.acked[string(r.Value)] && seen[string(r.Value)] == 1 {
+			seen[string(r.Value)]++
+			if w.acked[string(r.Value)] && seen[string(r.Value)] == 1 {
 				exhausted--
 			}
 		})

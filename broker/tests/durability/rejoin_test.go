@@ -52,7 +52,8 @@ func TestCorruptMetadataIsReplaced(t *testing.T) {
 	}
 	c.Brokers[0].Stop()
 	c.Start(0)
-	if c.AwaitISR(1); strings.Contains(c.Brokers[0].Logs.String(), "set a log aside") {
+	c.AwaitISR(1)
+	if strings.Contains(c.Brokers[0].Logs.String(), "set a log aside") {
 		t.Error("the next start replaces the metadata log again")
 	}
 }

@@ -91,7 +91,8 @@ func (l *ledger) has(broker int32, log, value string) bool {
 		} else if f, err := fs.Open(path.Join(dir, e.Name)); err == nil && strings.HasSuffix(e.Name, ".log") {
 			content := make([]byte, 4096)
 			n, _ := f.ReadAt(content, 0)
-			if _ = f.Close(); strings.Contains(string(content[:n]), value) {
+			_ = f.Close()
+			if strings.Contains(string(content[:n]), value) {
 				return true
 			}
 		}

@@ -67,7 +67,8 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 		for _, protocol := range protocols {
 			began := time.Now()
 			for !strings.Contains(output[protocol].String(), fmt.Sprintf("copied %d\n", (round+1)*each)) {
-				if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
+				time.Sleep(20 * time.Millisecond)
+				if ctx.Err() != nil {
 					t.Fatalf("%s has not copied all:\n%s", protocol, output[protocol])
 				}
 			}

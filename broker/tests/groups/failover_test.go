@@ -259,7 +259,8 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 		return code == wire.CodeNone
 	}
 	form := func(group string, joined *wire.JoinGroupResponse) bool {
-		if conn.Call(3, join(group), joined); !ok(joined.ErrorCode) {
+		conn.Call(3, join(group), joined)
+		if !ok(joined.ErrorCode) {
 			return false
 		}
 		var synced wire.SyncGroupResponse

@@ -243,7 +243,8 @@ func TestOffsetsExpireOnTime(t *testing.T) {
 		req.GroupID, req.RetentionTimeMs = "g", retention
 		req.Topics = []wire.OffsetCommitRequestTopic{{Name: topic, Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 5}}}}
 		var resp wire.OffsetCommitResponse
-		if c.Call(2, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		c.Call(2, req, &resp)
+		if resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			t.Fatalf("%+v", resp)
 		}
 	}
@@ -265,7 +266,8 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 		req.GroupID, req.Topics = "g",
 			[]wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedMetadata: &text}}}}
 		var resp wire.OffsetCommitResponse
-		if c.Call(8, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != want {
+		c.Call(8, req, &resp)
+		if resp.Topics[0].Partitions[0].ErrorCode != want {
 			t.Errorf("%d bytes: %v", n, resp.Topics[0].Partitions[0].ErrorCode)
 		}
 	}

@@ -28,7 +28,8 @@ func TestGroupsSurviveKill9(t *testing.T) {
 	classic := classicMember(c, "old", "range", "t")
 	beat := harness.ConsumerJoinRequest("new", "m1", "t")
 	var joined wire.ConsumerGroupHeartbeatResponse
-	if c.Call(1, beat, &joined); joined.ErrorCode != 0 || joined.Assignment == nil || len(joined.Assignment.Topics) != 1 {
+	c.Call(1, beat, &joined)
+	if joined.ErrorCode != 0 || joined.Assignment == nil || len(joined.Assignment.Topics) != 1 {
 		t.Fatalf("%+v", joined)
 	}
 	for name, req := range map[string]*wire.OffsetCommitRequest{
@@ -45,18 +46,21 @@ func TestGroupsSurviveKill9(t *testing.T) {
 		p.WaitReady()
 		c = harness.Dial(t, p.Endpoint)
 		var hb wire.HeartbeatResponse
-		if c.Call(4, &wire.HeartbeatRequest{GroupID: "old", MemberID: classic, GenerationID: 1}, &hb); hb.ErrorCode != wire.CodeNone {
+		c.Call(4, &wire.HeartbeatRequest{GroupID: "old", MemberID: classic, GenerationID: 1}, &hb)
+		if hb.ErrorCode != wire.CodeNone {
 			t.Errorf("classic: %v", hb.ErrorCode)
 		}
 		var sync wire.SyncGroupResponse
-		if c.Call(4, &wire.SyncGroupRequest{GroupID: "old", MemberID: classic, GenerationID: 1},
-			&sync); sync.ErrorCode != 0 || string(sync.Assignment) != "all" {
+		c.Call(4, &wire.SyncGroupRequest{GroupID: "old", MemberID: classic, GenerationID: 1},
+			&sync)
+		if sync.ErrorCode != 0 || string(sync.Assignment) != "all" {
 			t.Errorf("classic: %+v", sync)
 		}
 		again := &wire.ConsumerGroupHeartbeatRequest{GroupID: "new", MemberID: "m1", MemberEpoch: joined.MemberEpoch,
 			RebalanceTimeoutMs: -1}
 		var resp wire.ConsumerGroupHeartbeatResponse
-		if c.Call(1, again, &resp); resp.ErrorCode != 0 || resp.MemberEpoch != joined.MemberEpoch {
+		c.Call(1, again, &resp)
+		if resp.ErrorCode != 0 || resp.MemberEpoch != joined.MemberEpoch {
 			t.Errorf("KIP-848: %+v", resp)
 		}
 		for _, g := range []string{"old", "new"} {

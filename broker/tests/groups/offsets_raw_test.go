@@ -118,8 +118,9 @@ func TestPendingOffsetsAreUnstable(t *testing.T) {
 		}
 	}
 	var ended wire.EndTxnResponse
-	if c.Call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
-		ProducerEpoch: init.ProducerEpoch, Committed: true}, &ended); ended.ErrorCode != 0 {
+	c.Call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID,
+		ProducerEpoch: init.ProducerEpoch, Committed: true}, &ended)
+	if ended.ErrorCode != 0 {
 		t.Fatalf("%+v", ended)
 	}
 	testenv.Eventually(t, "committed", func() bool {

@@ -31,7 +31,8 @@ func classicMember(c *harness.RawConn, group, protocol string, topics ...string)
 	join := &wire.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, ProtocolType: "consumer",
 		Protocols: []wire.JoinGroupRequestProtocol{{Name: protocol, Metadata: subscription}}}
 	var joined wire.JoinGroupResponse
-	if c.Call(3, join, &joined); joined.ErrorCode != wire.CodeNone || joined.GenerationID != 1 {
+	c.Call(3, join, &joined)
+	if joined.ErrorCode != wire.CodeNone || joined.GenerationID != 1 {
 		c.T.Fatalf("%+v", joined)
 	}
 	var sync wire.SyncGroupResponse
@@ -148,7 +149,8 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 	static := harness.ConsumerJoinRequest("g", "m1", "t")
 	static.InstanceID = &instance
 	var first wire.ConsumerGroupHeartbeatResponse
-	if c.Call(1, static, &first); first.ErrorCode != 0 || *first.MemberID != "m1" || first.MemberEpoch != 1 ||
+	c.Call(1, static, &first)
+	if first.ErrorCode != 0 || *first.MemberID != "m1" || first.MemberEpoch != 1 ||
 		first.HeartbeatIntervalMs != 5000 ||
 		len(first.Assignment.Topics) != 1 || first.Assignment.Topics[0].TopicID != topicIDOf(c, "t") ||
 		len(first.Assignment.Topics[0].Partitions) != 2 {
@@ -185,24 +187,29 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 		req := harness.ConsumerJoinRequest("g", "m9", "t")
 		one.change(req)
 		var resp wire.ConsumerGroupHeartbeatResponse
-		if c.Call(one.version, req, &resp); resp.ErrorCode != one.want || resp.ErrorMessage == nil || resp.Assignment != nil {
+		c.Call(one.version, req, &resp)
+		if resp.ErrorCode != one.want || resp.ErrorMessage == nil || resp.Assignment != nil {
 			t.Errorf("%s: %+v, want %v", name, resp, one.want)
 		}
 	}
 	var made, refused wire.ConsumerGroupHeartbeatResponse
-	if c.Call(0, harness.ConsumerJoinRequest("g", "", "t"), &made); made.ErrorCode != 0 || made.MemberID == nil || *made.MemberID == "" {
+	c.Call(0, harness.ConsumerJoinRequest("g", "", "t"), &made)
+	if made.ErrorCode != 0 || made.MemberID == nil || *made.MemberID == "" {
 		t.Errorf("version 0 generates no member ID: %+v", made)
 	}
-	if c.Call(1, harness.ConsumerJoinRequest("g", "m3", "t"), &refused); refused.ErrorCode != wire.CodeGroupMaxSizeReached {
+	c.Call(1, harness.ConsumerJoinRequest("g", "m3", "t"), &refused)
+	if refused.ErrorCode != wire.CodeGroupMaxSizeReached {
 		t.Errorf("one too many: %+v", refused)
 	}
 	var hb wire.HeartbeatResponse
-	if c.Call(4, &wire.HeartbeatRequest{GroupID: "g", MemberID: "m1", GenerationID: 1}, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
+	c.Call(4, &wire.HeartbeatRequest{GroupID: "g", MemberID: "m1", GenerationID: 1}, &hb)
+	if hb.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("a classic heartbeat from a KIP-848 member: %v", hb.ErrorCode)
 	}
 	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: *made.MemberID, MemberEpoch: -1, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
-	if c.Call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != -1 || left.Assignment != nil {
+	c.Call(1, leave, &left)
+	if left.ErrorCode != 0 || left.MemberEpoch != -1 || left.Assignment != nil {
 		t.Errorf("leave: %+v", left)
 	}
 }
@@ -326,26 +333,32 @@ func TestGroupRequestsArePipelined(t *testing.T) {
 	}
 	open()
 	var leave wire.LeaveGroupResponse
-	if c.Recv(5, left, &leave); leave.ErrorCode != 0 || leave.Members[0].ErrorCode != 0 {
+	c.Recv(5, left, &leave)
+	if leave.ErrorCode != 0 || leave.Members[0].ErrorCode != 0 {
 		t.Errorf("%+v", leave)
 	}
 	var hb wire.HeartbeatResponse
-	if c.Recv(4, beat, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
+	c.Recv(4, beat, &hb)
+	if hb.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("%+v", hb)
 	}
 	var deleted wire.DeleteGroupsResponse
-	if deleter.Recv(2, gone, &deleted); deleted.Results[0].ErrorCode != 0 {
+	deleter.Recv(2, gone, &deleted)
+	if deleted.Results[0].ErrorCode != 0 {
 		t.Errorf("%+v", deleted)
 	}
 	var emptied wire.OffsetDeleteResponse
-	if emptier.Recv(0, forgotten, &emptied); emptied.ErrorCode != 0 || emptied.Topics[0].Partitions[0].ErrorCode != 0 {
+	emptier.Recv(0, forgotten, &emptied)
+	if emptied.ErrorCode != 0 || emptied.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("%+v", emptied)
 	}
-	if c.Recv(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != 0 {
+	c.Recv(8, commit, &committed)
+	if committed.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("%+v", committed)
 	}
 	var kip848 wire.ConsumerGroupHeartbeatResponse
-	if c.Recv(1, joined, &kip848); kip848.ErrorCode != 0 || kip848.MemberEpoch != 1 {
+	c.Recv(1, joined, &kip848)
+	if kip848.ErrorCode != 0 || kip848.MemberEpoch != 1 {
 		t.Errorf("%+v", kip848)
 	}
 	for group, want := range map[string]int{"deleted": 0, "emptied": 0, "new": 1} {
@@ -379,7 +392,8 @@ func TestStaticConsumerRejoins(t *testing.T) {
 	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m1", InstanceID: &instance,
 		MemberEpoch: wire.MemberEpochLeaveStatic, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
-	if c.Call(1, leave, &left); left.ErrorCode != 0 || left.MemberEpoch != wire.MemberEpochLeaveStatic {
+	c.Call(1, leave, &left)
+	if left.ErrorCode != 0 || left.MemberEpoch != wire.MemberEpochLeaveStatic {
 		t.Errorf("leave: %+v", left)
 	}
 	back := join("m2")
@@ -404,8 +418,9 @@ func TestALargeGroup(t *testing.T) {
 	var joined wire.JoinGroupResponse
 	conn.Call(3, join, &joined)
 	var synced wire.SyncGroupResponse
-	if conn.Call(3, &wire.SyncGroupRequest{GroupID: "g", MemberID: joined.MemberID, GenerationID: joined.GenerationID},
-		&synced); synced.ErrorCode != wire.CodeNone {
+	conn.Call(3, &wire.SyncGroupRequest{GroupID: "g", MemberID: joined.MemberID, GenerationID: joined.GenerationID},
+		&synced)
+	if synced.ErrorCode != wire.CodeNone {
 		t.Error(synced.ErrorCode)
 	}
 }

@@ -61,7 +61,8 @@ func fillQueue(b *testing.B, addr string, partitions int32, records, size, keys 
 	}
 	all, value := make([]*kgo.Record, records), make([]byte, size)
 	for i := range all {
-		if all[i] = (&kgo.Record{Topic: topic, Value: value}); keys > 0 {
+		all[i] = (&kgo.Record{Topic: topic, Value: value})
+		if keys > 0 {
 			all[i].Key = fmt.Append(nil, rand.IntN(keys))
 		}
 	}
@@ -125,7 +126,8 @@ func drainQueue(b *testing.B, addr string, consumers int, records int64, opts []
 			}
 		})
 	}
-	if running.Wait(); total.Load() < records {
+	running.Wait()
+	if total.Load() < records {
 		b.Fatalf("consumed %d of %d records", total.Load(), records)
 	}
 	return ended().Sub(began())
@@ -302,7 +304,8 @@ func resumeQueue(b *testing.B, coordinator bool) (longest time.Duration) {
 	})
 	testenv.Eventually(b, "the queue is busy", func() bool { return confirmed.Load() > before })
 	victim.Kill()
-	if running.Wait(); ctx.Err() != nil {
+	running.Wait()
+	if ctx.Err() != nil {
 		b.Fatal("the queue did not resume")
 	}
 	cancel()

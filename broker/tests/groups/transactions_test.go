@@ -55,7 +55,8 @@ func TestTransactions(t *testing.T) {
 		transact(t, c, "ledger", value, 5, end)
 		for j := range 5 {
 			v := fmt.Sprintf("%s %d", value, j)
-			if all = append(all, v); end {
+			all = append(all, v)
+			if end {
 				want = append(want, v)
 			}
 		}

@@ -234,7 +234,8 @@ func TestRoundTripKeepsTheTopic(t *testing.T) {
 	wantReplicas := func(s *site, topic string) {
 		t.Helper()
 		all, err := kadm.NewClient(s.client()).ListTopics(s.ctx, topic)
-		if s.must(err); len(all[topic].Partitions[0].Replicas) != 3 {
+		s.must(err)
+		if len(all[topic].Partitions[0].Replicas) != 3 {
 			t.Errorf("%s has the replicas %v", topic, all[topic].Partitions[0].Replicas)
 		}
 	}
@@ -317,8 +318,11 @@ func TestLastingDifferences(t *testing.T) {
 			_, err := b.force(lost(t))
 			if c.remedy != nil {
 				b.must(err)
-			} else if wantError(t, err, c.want); !errors.Is(err, admin.ErrMirrorDiffers) {
-				t.Errorf("%v is no difference", err)
+			} else {
+				wantError(t, err, c.want)
+				if !errors.Is(err, admin.ErrMirrorDiffers) {
+					t.Errorf("%v is no difference", err)
+				}
 			}
 		})
 	}

@@ -44,7 +44,8 @@ func interrupt(t *testing.T, stride int64, command func(context.Context) error, 
 		f.left.Store(n)
 		err := command(f)
 		interrupted := f.left.Load() < 0
-		if f.cancel(); !interrupted && err != nil {
+		f.cancel()
+		if !interrupted && err != nil {
 			t.Fatal(err)
 		}
 		if check() || !interrupted {
@@ -71,7 +72,8 @@ func TestStandbyReverseInterrupted(t *testing.T) {
 		return err
 	}, func() bool {
 		topics, err := a.adm.ListTopics(a.ctx)
-		if a.must(err); topics["t"].ID != before["t"].ID && !slices.Equal(savedValues(t, dir, "t", "unmirrored"), []string{"unmirrored"}) {
+		a.must(err)
+		if topics["t"].ID != before["t"].ID && !slices.Equal(savedValues(t, dir, "t", "unmirrored"), []string{"unmirrored"}) {
 			t.Fatal("the topic is deleted, and its record is not saved")
 		}
 		return false
@@ -174,7 +176,8 @@ func startStaleCopy(t *testing.T, targetSettings ...string) (source, target *sit
 				req.TransactionalID = []byte(api.MirrorID)
 			}
 			var resp wire.ProduceResponse
-			if harness.Dial(t, s.addrs[0]).Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+			harness.Dial(t, s.addrs[0]).Call(9, req, &resp)
+			if resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 				t.Fatalf("%+v", resp)
 			}
 		}

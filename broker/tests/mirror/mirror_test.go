@@ -158,7 +158,8 @@ func TestMirrorAuditsUnprovenCopies(t *testing.T) {
 				req.TransactionalID = []byte(api.MirrorID)
 			}
 			var resp wire.ProduceResponse
-			if harness.Dial(t, b.Endpoint).Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+			harness.Dial(t, b.Endpoint).Call(9, req, &resp)
+			if resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 				t.Fatalf("%+v", resp)
 			}
 		}
@@ -184,7 +185,8 @@ func TestMirrorWritesOnlyToMirrorTopics(t *testing.T) {
 	req := harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "x"))
 	req.TransactionalID = []byte(api.MirrorID)
 	var resp wire.ProduceResponse
-	if c.Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodePolicyViolation {
+	c.Call(9, req, &resp)
+	if resp.Topics[0].Partitions[0].ErrorCode != wire.CodePolicyViolation {
 		t.Errorf("%+v", resp)
 	}
 	if end, _ := c.Latest("t"); end != 0 {

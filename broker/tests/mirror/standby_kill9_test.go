@@ -148,7 +148,8 @@ func (l *standbyLoad) check(t *testing.T, primary, standby *site, dir string) {
 				if topic == "table" {
 					at = string(r.Key)
 				}
-				if all[at], _ = strconv.Atoi(string(r.Value)); r.Value == nil {
+				all[at], _ = strconv.Atoi(string(r.Value))
+				if r.Value == nil {
 					delete(all, at)
 				}
 			}
@@ -267,7 +268,8 @@ func TestStandbySwitches(t *testing.T) {
 				return false
 			}
 			standby.must(err)
-			if t.Logf("%s: %s", how, rows); how == planned && strings.Contains(rows, "deleted") {
+			t.Logf("%s: %s", how, rows)
+			if how == planned && strings.Contains(rows, "deleted") {
 				t.Errorf("after a planned switch, topics are copied again: %s", rows)
 			}
 			return true

@@ -537,7 +537,8 @@ func TestStandbyFailsBackBeforeAMirrorHasRun(t *testing.T) {
 				wantError(t, err, "t-0 was emptied")
 			}
 			configs, err := a.adm.DescribeTopicConfigs(a.ctx, "t")
-			if a.must(err); !slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool {
+			a.must(err)
+			if !slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool {
 				return c.Key == "retention.ms" && c.MaybeValue() == "-1"
 			}) {
 				t.Error("the topic has lost its retention")

@@ -148,7 +148,8 @@ func TestPausedConsumersHoldBoundedMemory(t *testing.T) {
 		}
 	}
 	grown := g.anonymous(t) - before
-	if t.Logf("50 paused consumers hold %d MiB", grown>>20); grown > cgroupLimit/8 {
+	t.Logf("50 paused consumers hold %d MiB", grown>>20)
+	if grown > cgroupLimit/8 {
 		t.Fail()
 	}
 }
@@ -218,7 +219,8 @@ func TestScrapesTakeBoundedMemory(t *testing.T) {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	if t.Logf("8 scrapes of 3,000 partitions take %d MiB", (peak-before)>>20); peak-before > cgroupLimit/8 {
+	t.Logf("8 scrapes of 3,000 partitions take %d MiB", (peak-before)>>20)
+	if peak-before > cgroupLimit/8 {
 		t.Fail()
 	}
 }

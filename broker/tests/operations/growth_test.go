@@ -106,7 +106,8 @@ func TestGrowth(t *testing.T) {
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		for done.Err() == nil {
 			c.PollFetches(done).EachRecord(func(r *kgo.Record) {
-				if seen[string(r.Value)]++; string(r.Value) == "last" {
+				seen[string(r.Value)]++
+				if string(r.Value) == "last" {
 					finish()
 				}
 			})

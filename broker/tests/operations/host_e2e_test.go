@@ -31,7 +31,8 @@ func TestOfflineCommandsKeepTheOwner(t *testing.T) {
 	const uid, gid = 61234, 61235
 	work := testenv.MemDir(t)
 	must := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -59,8 +59,9 @@ func TestFailedDiskIsReported(t *testing.T) {
 	c.CreateTopic("a", 1)
 	broken.Store(true)
 	var lost wire.ProduceResponse
-	if c.Call(9, harness.ProduceRequest("a", 0, harness.Batch(-1, 0, 0, "lost")),
-		&lost); lost.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
+	c.Call(9, harness.ProduceRequest("a", 0, harness.Batch(-1, 0, 0, "lost")),
+		&lost)
+	if lost.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("%+v", lost)
 	}
 	if code, body := harness.HTTPGet(t, b.HTTPAddr(), "/healthz"); code != 503 || !strings.Contains(body, "restart") {

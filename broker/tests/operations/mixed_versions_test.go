@@ -67,7 +67,8 @@ func TestMixedVersions(t *testing.T) {
 	c.exercise("old", load)
 	for i, controller := range []string{old, current, current} {
 		c.restart(i, current, func(p *harness.Process) {
-			if p.Signal(os.Interrupt); p.WaitExit() != 0 {
+			p.Signal(os.Interrupt)
+			if p.WaitExit() != 0 {
 				t.Fatalf("broker %d did not shut down cleanly:\n%s", i+1, p.Log)
 			}
 		})
@@ -297,7 +298,8 @@ func (l *orderedLoad) verify(c *mixedCluster) {
 			c.T.Fatalf("read %d of %d records", n, l.sent)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			if n++; !bytes.Equal(r.Value, loadValue(3*int(r.Offset)+int(r.Partition))) {
+			n++
+			if !bytes.Equal(r.Value, loadValue(3*int(r.Offset)+int(r.Partition))) {
 				c.T.Fatalf("offset %d of partition %d has record %d", r.Offset, r.Partition, binary.BigEndian.Uint64(r.Value))
 			}
 		})

@@ -22,7 +22,8 @@ func deleteTopicAt(t *testing.T, addr string, version int16, topic string) wire.
 		req.TopicNames, req.Topics = nil, []wire.DeleteTopicsRequestTopic{{Name: &topic}}
 	}
 	var resp wire.DeleteTopicsResponse
-	if harness.Dial(t, addr).Call(version, &req, &resp); len(resp.Topics) != 1 || deref(resp.Topics[0].Name) != topic {
+	harness.Dial(t, addr).Call(version, &req, &resp)
+	if len(resp.Topics) != 1 || deref(resp.Topics[0].Name) != topic {
 		t.Fatalf("version %d: %+v", version, resp)
 	}
 	return resp.Topics[0].ErrorCode
@@ -54,7 +55,8 @@ func TestBrokersOwnTopicsAreNotDeleted(t *testing.T) {
 		} {
 			var resp wire.DeleteTopicsResponse
 			req := wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestTopic{requested}, TimeoutMs: int32(harness.Timeout.Milliseconds())}
-			if harness.Dial(t, b.Endpoint).Call(6, &req, &resp); len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != want {
+			harness.Dial(t, b.Endpoint).Call(6, &req, &resp)
+			if len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != want {
 				t.Errorf("%s, as %+v: %+v, want %v", c.name, requested, resp.Topics, want)
 			}
 		}

@@ -117,7 +117,8 @@ func TestLongestDurations(t *testing.T) {
 			if _, ok := unchecked[name]; !ok {
 				t.Fatalf("%s is listed twice, or is no duration with an effect", name)
 			}
-			if delete(unchecked, name); slices.ContainsFunc(config.Defs, func(d config.Def) bool { return d.Name == name }) {
+			delete(unchecked, name)
+			if slices.ContainsFunc(config.Defs, func(d config.Def) bool { return d.Name == name }) {
 				set = append(set, atLongest(name)...)
 			}
 		}
@@ -220,8 +221,9 @@ func longestLogDurations(t *testing.T, set []string) {
 	harness.ProduceNumbered(t, b.Producer, "remote", 0, 0, 3)
 	b.Raw.AwaitOffset("remote", 0, harness.EarliestLocal, 3)
 	var found wire.ListOffsetsResponse // version 9 has no timeout of its own
-	if b.Raw.Call(9, harness.ListOffsetsRequest("remote", 0, harness.FirstTimestamp.UnixMilli()+1),
-		&found); found.Topics[0].Partitions[0].Offset != 1 {
+	b.Raw.Call(9, harness.ListOffsetsRequest("remote", 0, harness.FirstTimestamp.UnixMilli()+1),
+		&found)
+	if found.Topics[0].Partitions[0].Offset != 1 {
 		t.Errorf("a lookup in the bucket: %+v", found)
 	}
 	for topic, offsets := range want {
@@ -318,7 +320,8 @@ func longestGroupDurations(t *testing.T, set []string) {
 		for _, group := range []string{"own", "inherited"} {
 			req, resp := harness.ConsumerJoinRequest(group, "member", "t"), wire.ConsumerGroupHeartbeatResponse{}
 			req.MemberEpoch = epochs[group]
-			if raw.Call(1, req, &resp); resp.ErrorCode != 0 || int64(resp.HeartbeatIntervalMs) != longest("consumer.heartbeat.interval.ms") {
+			raw.Call(1, req, &resp)
+			if resp.ErrorCode != 0 || int64(resp.HeartbeatIntervalMs) != longest("consumer.heartbeat.interval.ms") {
 				t.Fatalf("group %s: %+v", group, resp)
 			}
 			epochs[group] = resp.MemberEpoch
@@ -328,7 +331,8 @@ func longestGroupDurations(t *testing.T, set []string) {
 	join := &wire.JoinGroupRequest{GroupID: "classic", SessionTimeoutMs: math.MaxInt32 - 1, RebalanceTimeoutMs: math.MaxInt32,
 		ProtocolType: "p", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}}
 	var joined wire.JoinGroupResponse
-	if raw.Call(3, join, &joined); joined.ErrorCode != wire.CodeInvalidSessionTimeout {
+	raw.Call(3, join, &joined)
+	if joined.ErrorCode != wire.CodeInvalidSessionTimeout {
 		t.Errorf("a session below the minimum: %+v", joined)
 	}
 	join.SessionTimeoutMs++
@@ -339,7 +343,8 @@ func longestGroupDurations(t *testing.T, set []string) {
 	}
 	testenv.Eventually(t, "the first rebalance is delayed", delayed)
 	awaitChecks(b)
-	if heartbeat(); !delayed() {
+	heartbeat()
+	if !delayed() {
 		t.Error("the delay of the first rebalance has ended")
 	}
 }
@@ -363,7 +368,8 @@ func longestShareDurations(t *testing.T, set []string) {
 	for _, m := range []*harness.RawShareMember{locked, released, delayed} {
 		req, resp := m.NextRequest(1), wire.ShareFetchResponse{}
 		req.MaxWaitMs = 50
-		if m.Call(2, req, &resp); resp.ErrorCode != 0 || len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0 {
+		m.Call(2, req, &resp)
+		if resp.ErrorCode != 0 || len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].AcquiredRecords) > 0 {
 			t.Errorf("group %s: %+v", m.Group, resp)
 		}
 		beat, err := (&kmsg.ShareGroupHeartbeatRequest{GroupID: m.Group, MemberID: "b", SubscribedTopicNames: []string{m.Group}}).
@@ -393,8 +399,9 @@ func longestConnectionDurations(t *testing.T, set []string) {
 	}
 	awaitChecks(b.Broker)
 	var produced wire.ProduceResponse
-	if harness.Dial(t, b.Endpoint).Call(9, harness.ProduceRequest("clock", 0, harness.Batch(-1, 0, 0, "v")),
-		&produced); produced.ThrottleTimeMs != 0 {
+	harness.Dial(t, b.Endpoint).Call(9, harness.ProduceRequest("clock", 0, harness.Batch(-1, 0, 0, "v")),
+		&produced)
+	if produced.ThrottleTimeMs != 0 {
 		t.Errorf("throttled for %d ms", produced.ThrottleTimeMs)
 	}
 	c.Call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})

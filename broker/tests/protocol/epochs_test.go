@@ -81,7 +81,8 @@ func TestProducersExpire(t *testing.T) {
 		Configs: []wire.IncrementalAlterConfigsRequestConfig{
 			{Name: "producer.id.expiration.ms", Value: new("1")}}}}}
 	var resp wire.IncrementalAlterConfigsResponse
-	if conn.Call(1, &set, &resp); resp.Responses[0].ErrorCode != wire.CodeNone {
+	conn.Call(1, &set, &resp)
+	if resp.Responses[0].ErrorCode != wire.CodeNone {
 		t.Fatal(resp.Responses[0].ErrorCode)
 	}
 	testenv.Eventually(t, "the idle producer has expired", func() bool { return known() == 0 })

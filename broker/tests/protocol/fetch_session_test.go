@@ -132,7 +132,8 @@ func TestFetchSessions(t *testing.T) {
 		}
 		second := &sessionConsumer{at: map[partKey]int64{keys[0]: 0}}
 		var other wire.FetchResponse
-		if conn.Call(version, second.request(version >= 13, ids), &other); other.SessionID != 0 || other.ErrorCode != wire.CodeNone {
+		conn.Call(version, second.request(version >= 13, ids), &other)
+		if other.SessionID != 0 || other.ErrorCode != wire.CodeNone {
 			t.Errorf("version %d: there is one slot, and a second session: %v", version, other.ErrorCode)
 		}
 		for _, x := range []struct {
@@ -182,7 +183,8 @@ func TestRepeatedFetchErrorIsDelayed(t *testing.T) {
 	fetch()
 	for range 3 {
 		begin := time.Now()
-		if fetch(); time.Since(begin) < 100*time.Millisecond {
+		fetch()
+		if time.Since(begin) < 100*time.Millisecond {
 			t.Errorf("it is repeated after %v", time.Since(begin))
 		}
 	}

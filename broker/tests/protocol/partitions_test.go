@@ -217,7 +217,8 @@ func TestReassignmentsOfOneBroker(t *testing.T) {
 		}
 	}
 	var resp wire.ListPartitionReassignmentsResponse
-	if c.Call(0, &wire.ListPartitionReassignmentsRequest{}, &resp); resp.ErrorCode != 0 || len(resp.Topics) > 0 {
+	c.Call(0, &wire.ListPartitionReassignmentsRequest{}, &resp)
+	if resp.ErrorCode != 0 || len(resp.Topics) > 0 {
 		t.Errorf("%+v", resp)
 	}
 }
@@ -238,13 +239,15 @@ func TestElectLeaders(t *testing.T) {
 				resp.Topics[1].Partitions[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
 				t.Errorf("version %d: %+v", v, resp)
 			}
-			if c.Call(v, &wire.ElectLeadersRequest{ElectionType: kind}, &resp); resp.ErrorCode != 0 || len(resp.Topics) != 0 {
+			c.Call(v, &wire.ElectLeadersRequest{ElectionType: kind}, &resp)
+			if resp.ErrorCode != 0 || len(resp.Topics) != 0 {
 				t.Errorf("version %d, all: %+v", v, resp)
 			}
 		}
 	}
 	var resp wire.ElectLeadersResponse
-	if c.Call(2, &wire.ElectLeadersRequest{ElectionType: 7}, &resp); resp.ErrorCode != wire.CodeInvalidRequest {
+	c.Call(2, &wire.ElectLeadersRequest{ElectionType: 7}, &resp)
+	if resp.ErrorCode != wire.CodeInvalidRequest {
 		t.Errorf("%+v", resp)
 	}
 }

@@ -76,7 +76,8 @@ func TestMutationsHaveAQuota(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	var all wire.MetadataResponse
-	if harness.Dial(t, b.Endpoint).Call(12, &wire.MetadataRequest{}, &all); len(all.Topics) != 2 {
+	harness.Dial(t, b.Endpoint).Call(12, &wire.MetadataRequest{}, &all)
+	if len(all.Topics) != 2 {
 		t.Errorf("%d topics, want first and old", len(all.Topics))
 	}
 	all = wire.MetadataResponse{}
@@ -118,7 +119,8 @@ func TestDeleteTopicsRules(t *testing.T) {
 	if last := resp.Topics[4]; *last.Name != "b" || last.TopicID != id {
 		t.Errorf("%+v", last)
 	}
-	if ask(in{Name: &a}); resp.Topics[0].ErrorCode != wire.CodeNone {
+	ask(in{Name: &a})
+	if resp.Topics[0].ErrorCode != wire.CodeNone {
 		t.Errorf("%+v", resp)
 	}
 }

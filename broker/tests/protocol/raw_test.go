@@ -61,7 +61,8 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 				t.Errorf("logged, want one line about the client with %q:\n%s", c.wantText, logged)
 			}
 			var resp wire.MetadataResponse
-			if good.Call(1, &wire.MetadataRequest{}, &resp); len(resp.Topics) == 0 {
+			good.Call(1, &wire.MetadataRequest{}, &resp)
+			if len(resp.Topics) == 0 {
 				t.Error("another connection gets an empty response")
 			}
 		})
@@ -95,8 +96,9 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 		}
 	}
 	for name, bad := range map[string][]byte{"no name": {}, "a space": []byte("a b")} {
-		if c.Call(3, &wire.APIVersionsRequest{ClientSoftwareName: bad, ClientSoftwareVersion: []byte("1")},
-			&resp); resp.ErrorCode != wire.CodeInvalidRequest {
+		c.Call(3, &wire.APIVersionsRequest{ClientSoftwareName: bad, ClientSoftwareVersion: []byte("1")},
+			&resp)
+		if resp.ErrorCode != wire.CodeInvalidRequest {
 			t.Errorf("%s: %v", name, resp.ErrorCode)
 		}
 	}
@@ -134,7 +136,8 @@ func TestInvalidAcks(t *testing.T) {
 	req := harness.ProduceRequest("t", 0, harness.Batch(-1, 0, 0, "v"))
 	req.Acks = 2
 	var resp wire.ProduceResponse
-	if c.Call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeInvalidRequiredAcks {
+	c.Call(9, req, &resp)
+	if resp.Topics[0].Partitions[0].ErrorCode != wire.CodeInvalidRequiredAcks {
 		t.Errorf("acks 2: %+v", resp)
 	}
 	req.Acks = 0
@@ -253,7 +256,8 @@ func TestFencedLeaderEpoch(t *testing.T) {
 	r := harness.FetchRequest("t", 0, 0)
 	r.Topics[0].Partitions[0].CurrentLeaderEpoch = 0
 	var resp wire.FetchResponse
-	if harness.Dial(t, b.Endpoint).Call(11, r, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeFencedLeaderEpoch {
+	harness.Dial(t, b.Endpoint).Call(11, r, &resp)
+	if resp.Topics[0].Partitions[0].ErrorCode != wire.CodeFencedLeaderEpoch {
 		t.Errorf("%+v", resp)
 	}
 }
@@ -265,32 +269,39 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 10_000, ProtocolType: "sr",
 		Protocols: []wire.JoinGroupRequestProtocol{{Name: "v0", Metadata: []byte("me")}}}
 	var resp wire.JoinGroupResponse
-	if c.Call(4, join, &resp); resp.ErrorCode != wire.CodeMemberIDRequired || !strings.HasPrefix(resp.MemberID, "raw-") {
+	c.Call(4, join, &resp)
+	if resp.ErrorCode != wire.CodeMemberIDRequired || !strings.HasPrefix(resp.MemberID, "raw-") {
 		t.Fatalf("v4: %+v", resp)
 	}
 	join.MemberID = resp.MemberID
-	if c.Call(4, join, &resp); resp.ErrorCode != wire.CodeNone || resp.Leader != join.MemberID ||
+	c.Call(4, join, &resp)
+	if resp.ErrorCode != wire.CodeNone || resp.Leader != join.MemberID ||
 		resp.GenerationID != 1 || string(resp.Members[0].Metadata) != "me" {
 		t.Fatalf("v4 with the id: %+v", resp)
 	}
 	join.GroupID, join.MemberID = "g3", ""
-	if c.Call(3, join, &resp); resp.ErrorCode != wire.CodeNone || resp.MemberID == "" {
+	c.Call(3, join, &resp)
+	if resp.ErrorCode != wire.CodeNone || resp.MemberID == "" {
 		t.Errorf("v3: %+v", resp)
 	}
 	join.GroupID = ""
-	if c.Call(4, join, &resp); resp.ErrorCode != wire.CodeInvalidGroupID {
+	c.Call(4, join, &resp)
+	if resp.ErrorCode != wire.CodeInvalidGroupID {
 		t.Errorf("no group: %+v", resp)
 	}
 	var beat wire.HeartbeatResponse
-	if c.Call(3, &wire.HeartbeatRequest{GroupID: "nobody", MemberID: "x"}, &beat); beat.ErrorCode != wire.CodeUnknownMemberID {
+	c.Call(3, &wire.HeartbeatRequest{GroupID: "nobody", MemberID: "x"}, &beat)
+	if beat.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("heartbeat to no group: %+v", beat)
 	}
 	var left wire.LeaveGroupResponse
-	if c.Call(1, &wire.LeaveGroupRequest{GroupID: "g", MemberID: "x"}, &left); left.ErrorCode != wire.CodeUnknownMemberID {
+	c.Call(1, &wire.LeaveGroupRequest{GroupID: "g", MemberID: "x"}, &left)
+	if left.ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("LeaveGroup v1 of a non-member: %+v", left)
 	}
-	if c.Call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}},
-		&left); left.ErrorCode != wire.CodeNone || left.Members[0].ErrorCode != wire.CodeUnknownMemberID {
+	c.Call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}},
+		&left)
+	if left.ErrorCode != wire.CodeNone || left.Members[0].ErrorCode != wire.CodeUnknownMemberID {
 		t.Errorf("LeaveGroup v4 of a non-member: %+v", left)
 	}
 }
@@ -308,7 +319,8 @@ func TestShutdownCompletesParkedRequests(t *testing.T) {
 	commit.Default()
 	commit.GroupID, commit.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{}}}}
 	for committed := new(wire.OffsetCommitResponse); ; {
-		if simple.Call(8, commit, committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+		simple.Call(8, commit, committed)
+		if committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 			break
 		}
 	}
@@ -316,7 +328,8 @@ func TestShutdownCompletesParkedRequests(t *testing.T) {
 	var fetched wire.FetchResponse
 	c.Recv(11, f, &fetched)
 	var joined wire.JoinGroupResponse
-	if c.Recv(0, j, &joined); joined.ErrorCode != wire.CodeCoordinatorNotAvailable {
+	c.Recv(0, j, &joined)
+	if joined.ErrorCode != wire.CodeCoordinatorNotAvailable {
 		t.Errorf("%+v", joined)
 	}
 	c.WantClosed()
@@ -451,7 +464,8 @@ func TestTrailingRequestBytesAreIgnored(t *testing.T) {
 	frame := append([]byte{0, 3, 0, 13, 0, 0, 0, 42, 0, 1, 'c', 0}, body...)
 	c.SendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 	var resp wire.MetadataResponse
-	if c.Recv(13, 42, &resp); len(resp.Topics) != 1 {
+	c.Recv(13, 42, &resp)
+	if len(resp.Topics) != 1 {
 		t.Errorf("%+v", resp)
 	}
 }

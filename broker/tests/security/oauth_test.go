@@ -41,7 +41,8 @@ func TestOAuthAuthentication(t *testing.T) {
 	if resp.ErrorCode != 0 || string(resp.AuthBytes) != `{"status":"invalid_token"}` {
 		t.Errorf("%+v", resp)
 	}
-	if c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte{1}}, &resp); resp.ErrorCode != wire.CodeSaslAuthenticationFailed {
+	c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte{1}}, &resp)
+	if resp.ErrorCode != wire.CodeSaslAuthenticationFailed {
 		t.Errorf("%+v", resp)
 	}
 	c.WantClosed()
@@ -114,7 +115,8 @@ func TestReauthenticationPerMechanism(t *testing.T) {
 		c := harness.Dial(t, b.SASLEndpoint)
 		c.Call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(x.mechanism)}, &wire.SASLHandshakeResponse{})
 		var resp wire.SASLAuthenticateResponse
-		if c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(x.message)}, &resp); resp.SessionLifetimeMs != x.lifetime {
+		c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(x.message)}, &resp)
+		if resp.SessionLifetimeMs != x.lifetime {
 			t.Errorf("%s: %+v", x.mechanism, resp)
 		}
 	}

@@ -73,7 +73,8 @@ func TestSASLHandshakeV0(t *testing.T) {
 	for _, m := range harness.Mechanisms("", "alice", "wonder") {
 		c := harness.Dial(t, b.SASLEndpoint)
 		var handshake wire.SASLHandshakeResponse
-		if c.Call(0, &wire.SASLHandshakeRequest{Mechanism: []byte(m.Name())}, &handshake); handshake.ErrorCode != 0 {
+		c.Call(0, &wire.SASLHandshakeRequest{Mechanism: []byte(m.Name())}, &handshake)
+		if handshake.ErrorCode != 0 {
 			t.Fatalf("%s: %+v", m.Name(), handshake)
 		}
 		session, out, err := m.Authenticate(t.Context(), "")
@@ -89,7 +90,8 @@ func TestSASLHandshakeV0(t *testing.T) {
 			done, out, err = session.Challenge(in)
 		}
 		var metadata wire.MetadataResponse
-		if c.Call(1, &wire.MetadataRequest{}, &metadata); len(metadata.Brokers) != 1 {
+		c.Call(1, &wire.MetadataRequest{}, &metadata)
+		if len(metadata.Brokers) != 1 {
 			t.Errorf("%s: %+v", m.Name(), metadata)
 		}
 	}
@@ -119,8 +121,9 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	c := harness.Dial(t, b.SASLEndpoint)
 	for v := int16(0); v <= 4; v++ {
 		var versions wire.APIVersionsResponse
-		if c.Call(v, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")},
-			&versions); versions.ErrorCode != 0 || len(versions.APIKeys) < 50 {
+		c.Call(v, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")},
+			&versions)
+		if versions.ErrorCode != 0 || len(versions.APIKeys) < 50 {
 			t.Errorf("ApiVersions %d: %+v", v, versions)
 		}
 	}
@@ -143,8 +146,9 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 
 	c = harness.Dial(t, b.SASLEndpoint)
 	var auth wire.SASLAuthenticateResponse
-	if c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")},
-		&auth); auth.ErrorCode != wire.CodeIllegalSaslState {
+	c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")},
+		&auth)
+	if auth.ErrorCode != wire.CodeIllegalSaslState {
 		t.Errorf("%+v", auth)
 	}
 	c.WantClosed()
@@ -171,7 +175,8 @@ func TestSessionLifetime(t *testing.T) {
 	authenticate := func(c *harness.RawConn, mechanism, message string) (resp wire.SASLAuthenticateResponse) {
 		t.Helper()
 		var handshake wire.SASLHandshakeResponse
-		if c.Call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &handshake); handshake.ErrorCode != 0 {
+		c.Call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &handshake)
+		if handshake.ErrorCode != 0 {
 			resp.ErrorCode = handshake.ErrorCode
 			return resp
 		}
@@ -223,7 +228,8 @@ func TestDeletedUsers(t *testing.T) {
 		c := harness.Dial(t, b.SASLEndpoint)
 		var auth wire.SASLAuthenticateResponse
 		c.Call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
-		if c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(message)}, &auth); auth.ErrorCode != 0 {
+		c.Call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(message)}, &auth)
+		if auth.ErrorCode != 0 {
 			t.Fatalf("%+v", auth)
 		}
 		return c

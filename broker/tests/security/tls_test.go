@@ -47,7 +47,8 @@ func TestTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, r := range fetched.Records() {
-			if n++; !bytes.Equal(r.Value, value) {
+			n++
+			if !bytes.Equal(r.Value, value) {
 				t.Fatalf("record %d came back as %d other bytes", r.Offset, len(r.Value))
 			}
 		}
@@ -380,7 +381,8 @@ func TestConnectionsDoNotLeakBytes(t *testing.T) {
 						return
 					}
 					for _, r := range fetched.Records() {
-						if n++; !bytes.Equal(r.Value, value) {
+						n++
+						if !bytes.Equal(r.Value, value) {
 							t.Errorf("%s at %s: record %d has %d wrong bytes", topic, listener, r.Offset, len(r.Value))
 							return
 						}

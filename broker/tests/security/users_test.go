@@ -205,15 +205,17 @@ func TestWithoutSecurity(t *testing.T) {
 	}
 	for v := int16(0); v <= 1; v++ {
 		var resp wire.SASLHandshakeResponse
-		if c.Call(v, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")},
-			&resp); resp.ErrorCode != wire.CodeIllegalSaslState || len(resp.Mechanisms) > 0 {
+		c.Call(v, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")},
+			&resp)
+		if resp.ErrorCode != wire.CodeIllegalSaslState || len(resp.Mechanisms) > 0 {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}
 	for v := int16(0); v <= 2; v++ {
 		var resp wire.SASLAuthenticateResponse
-		if c.Call(v, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00u\x00p")},
-			&resp); resp.ErrorCode != wire.CodeIllegalSaslState || resp.ErrorMessage == nil {
+		c.Call(v, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00u\x00p")},
+			&resp)
+		if resp.ErrorCode != wire.CodeIllegalSaslState || resp.ErrorMessage == nil {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}

@@ -255,7 +255,8 @@ func TestLagCountsWhatNoBackupHas(t *testing.T) {
 	waiting, stop := context.WithCancel(ctx)
 	polls := 0
 	if err := a.AwaitBackupExcept(waiting, func(admin.Bucket) {
-		if polls++; polls == 8 { // it would have returned by now
+		polls++
+		if polls == 8 { // it would have returned by now
 			stop()
 		}
 	}, "paused"); err == nil {

@@ -298,7 +298,8 @@ func TestBackupOfCompactedTopic(t *testing.T) {
 					last = record
 				}
 			}
-			if b.Stop(); last == "deleted=1" {
+			b.Stop()
+			if last == "deleted=1" {
 				t.Fatalf("cut at %d: the deleted key is back", cut)
 			}
 			continue

@@ -92,7 +92,8 @@ func benchBroker(b *testing.B, store bucket.Store) benchClient {
 }
 
 func (c benchClient) must(err error) {
-	if c.b.Helper(); err != nil {
+	c.b.Helper()
+	if err != nil {
 		c.b.Fatal(err)
 	}
 }
@@ -118,7 +119,8 @@ func (c benchClient) await(topic string, partitions int, timestamp, want int64) 
 	}
 	for deadline := time.Now().Add(harness.Timeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		resp, err := req.RequestWith(c.b.Context(), c)
-		if c.must(err); !slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.ListOffsetsResponseTopicPartition) bool {
+		c.must(err)
+		if !slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.ListOffsetsResponseTopicPartition) bool {
 			return p.Offset != want
 		}) {
 			return
@@ -215,7 +217,8 @@ func BenchmarkTier_ReplaceReplica(b *testing.B) {
 		_, err := c.adm.AlterPartitionAssignments(b.Context(), to)
 		for c.must(err); ; time.Sleep(2 * time.Millisecond) {
 			m, err := c.adm.Metadata(b.Context(), topic)
-			if c.must(err); slices.Equal(slices.Sorted(slices.Values(m.Topics[topic].Partitions[0].ISR)), brokers) {
+			c.must(err)
+			if slices.Equal(slices.Sorted(slices.Values(m.Topics[topic].Partitions[0].ISR)), brokers) {
 				return
 			}
 		}

@@ -63,7 +63,8 @@ func TestTieredReads(t *testing.T) {
 	}
 	for timestamp, want := range map[int64]int32{harness.EarliestOffset: -1, harness.EarliestLocal: 1} { // only the bucket has the first epoch
 		var resp wire.ListOffsetsResponse
-		if b.Raw.Call(11, harness.ListOffsetsRequest("t", 0, timestamp), &resp); resp.Topics[0].Partitions[0].LeaderEpoch != want {
+		b.Raw.Call(11, harness.ListOffsetsRequest("t", 0, timestamp), &resp)
+		if resp.Topics[0].Partitions[0].LeaderEpoch != want {
 			t.Errorf("ListOffsets(%d): %+v", timestamp, resp.Topics[0].Partitions[0])
 		}
 	}
@@ -294,7 +295,8 @@ func TestTieredStoreFailures(t *testing.T) {
 	for range 5 {
 		request, resp := harness.FetchRequest("slow", 0, 0), new(wire.FetchResponse)
 		request.MaxWaitMs = 1
-		if b.Raw.Call(12, request, resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
+		b.Raw.Call(12, request, resp)
+		if resp.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
 			t.Fatalf("a fetch during a slow download: %+v", resp.Topics[0].Partitions[0])
 		}
 	}

@@ -28,7 +28,8 @@ func TestLargeBatchIsAdmittedUnderSteadyLoad(t *testing.T) {
 			r.gate <- struct{}{}
 			r.gate <- struct{}{}
 		}
-		if synctest.Wait(); !admitted.Load() {
+		synctest.Wait()
+		if !admitted.Load() {
 			t.Error("the large batch is still waiting")
 		}
 		close(r.gate)

@@ -429,7 +429,8 @@ func TestReplaceFileIsOldOrNew(t *testing.T) {
 			}
 			left := n
 			_ = ReplaceFile(disk.Inject(mem, func(disk.Op, string) error {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return errors.New("cut")
 				}
 				return nil

@@ -93,7 +93,8 @@ func (f *filling) frames(n int) {
 		e := appendEntry(1, batch.Offset(len(f.put)), 30_000)
 		f.put = append(f.put, describe(e))
 		put(f.t, f.r.c, e)
-		if synctest.Wait(); f.r.c.files.awaited.Load() {
+		synctest.Wait()
+		if f.r.c.files.awaited.Load() {
 			f.chunks(1)
 		}
 		if got := f.r.numFlushed(); got != len(f.put) {

@@ -129,7 +129,8 @@ func TestGroupsShrinkAtOnceForALightLog(t *testing.T) {
 	if g.taken < 16<<20 {
 		t.Fatalf("a group of bulk load has %d bytes", g.taken)
 	}
-	if g.take(nil, backlog(Entry{Log: 99, Batch: someBytes[:1000]})); g.taken > minBudget {
+	g.take(nil, backlog(Entry{Log: 99, Batch: someBytes[:1000]}))
+	if g.taken > minBudget {
 		t.Errorf("the first group with a light log has %d bytes", g.taken)
 	}
 }

@@ -61,7 +61,8 @@ func (g growing) wantSizes(want ...int64) {
 		size, _ := f.Size()
 		got = append(got, size)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		g.Errorf("the files have %v bytes, want %v", got, want)
 	}
 }

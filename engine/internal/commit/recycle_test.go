@@ -16,7 +16,8 @@ func TestRecycleKeepsWhatRecoveryReads(t *testing.T) {
 		{"at the end of the last file", 300, 0, 1},
 	} {
 		s := &supply{used: []*usedFile{{sequence: 0, end: 100}, {sequence: 1, end: 200}, {sequence: 2, end: 300}}}
-		if s.recycle(c.at, c.named); len(s.used) != c.kept || len(s.spare) != 3-c.kept {
+		s.recycle(c.at, c.named)
+		if len(s.used) != c.kept || len(s.spare) != 3-c.kept {
 			t.Errorf("a checkpoint %s: %d files are kept and %d are spares, want %d kept", c.name, len(s.used), len(s.spare), c.kept)
 		}
 	}

@@ -39,7 +39,8 @@ func (v *simVolume) do(now time.Time, bytes, ops int64) time.Time {
 		if full := now.Add(-burst); at.Before(full) {
 			*at = full
 		}
-		if *at = at.Add(time.Duration(n) * time.Second / time.Duration(perSecond)); at.After(done) {
+		*at = at.Add(time.Duration(n) * time.Second / time.Duration(perSecond))
+		if at.After(done) {
 			done = *at
 		}
 	}
@@ -106,7 +107,8 @@ func (s *sim) run(l simLoad, d time.Duration) (r simResult) {
 		}
 	}
 	for wait := (delay{}); s.now.Before(end); {
-		if arrive(0); len(s.queue) == 0 || s.now.Before(wait.until) && !wait.over(len(s.queue), s.queued) {
+		arrive(0)
+		if len(s.queue) == 0 || s.now.Before(wait.until) && !wait.over(len(s.queue), s.queued) {
 			s.now = s.now.Add(250 * time.Microsecond)
 			continue
 		}
@@ -121,7 +123,8 @@ func (s *sim) run(l simLoad, d time.Duration) (r simResult) {
 		g.Queued, wait = s.queued, nextDelay(s.model, group, s.queue, g)
 		s.model.Observe(g)
 
-		if bytes, placed = bytes+g.Bytes, placed+g.Placed; g.Bytes >= HeavyGroup {
+		bytes, placed = bytes+g.Bytes, placed+g.Placed
+		if g.Bytes >= HeavyGroup {
 			r.congested += s.now.Sub(began)
 		}
 		if s.model.Interval() > 0 {
@@ -136,7 +139,8 @@ func (s *sim) run(l simLoad, d time.Duration) (r simResult) {
 		}
 	}
 	quantile := func(v []time.Duration, percent int) time.Duration {
-		if slices.Sort(v); len(v) == 0 {
+		slices.Sort(v)
+		if len(v) == 0 {
 			return 0
 		}
 		return v[len(v)*percent/100]
@@ -364,7 +368,8 @@ func TestTheStatusSaysWhatThroughputIsNeeded(t *testing.T) {
 		c.load.logs = 16
 		name := fmt.Sprintf("%+v", c)
 		s := newSim(1, cloudLimits, c.configured, c.writeOnce)
-		if s.run(c.load, 3*time.Second); s.model.Status().Needed != 0 {
+		s.run(c.load, 3*time.Second)
+		if s.model.Status().Needed != 0 {
 			t.Errorf("%s: a burst is reported", name)
 		}
 		r := s.run(c.load, 7*time.Second)
@@ -386,7 +391,8 @@ func TestTheStatusSaysWhatThroughputIsNeeded(t *testing.T) {
 				t.Errorf("%s: with the needed throughput: %+v", name, r)
 			}
 		}
-		if s.run(simLoad{rate: 10e6, logs: 16}, 6*time.Second); s.model.Status().Needed != 0 {
+		s.run(simLoad{rate: 10e6, logs: 16}, 6*time.Second)
+		if s.model.Status().Needed != 0 {
 			t.Errorf("%s: a light load is reported", name)
 		}
 	}

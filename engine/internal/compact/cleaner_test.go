@@ -566,11 +566,13 @@ func TestForeignHorizonsDoNotCount(t *testing.T) {
 	log, _ = round(log, 4, end, 5099)
 	wantOffsets(t, log, 2, 3, 4)
 	log, st := round(log, end, end, 5198)
-	if wantOffsets(t, log, 3, 4); st.DeletesEnd != 3 {
+	wantOffsets(t, log, 3, 4)
+	if st.DeletesEnd != 3 {
 		t.Errorf("after the tombstone's removal: %+v", st)
 	}
 	log, st = round(log, end, end, 5199)
-	if wantOffsets(t, log, 4); st.DeletesEnd != 4 || st.ExpiredEnd != 4 {
+	wantOffsets(t, log, 4)
+	if st.DeletesEnd != 4 || st.ExpiredEnd != 4 {
 		t.Errorf("after the marker's removal: %+v", st)
 	}
 }

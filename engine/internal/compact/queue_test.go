@@ -24,7 +24,8 @@ func TestQueue(t *testing.T) {
 	next(1, "", false) // the express lane stays free
 	q.Add("offsets", Urgent)
 	next(2, "larger", false) // it came first
-	if q.Done(false); q.Running() != 1 {
+	q.Done(false)
+	if q.Running() != 1 {
 		t.Errorf("%d rounds are running", q.Running())
 	}
 	next(2, "offsets", false)

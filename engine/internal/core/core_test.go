@@ -189,7 +189,8 @@ func TestLockCompatibility(t *testing.T) {
 			s.Unlock(MaintenanceLock | SegmentListLock)
 		}
 		s.EndExclusive()
-		if s.Unlock(a); s.Interrupted() || s.Blocked() != 0 || s.Held(MaintenanceLock|SegmentListLock|SnapshotLock|WriteBehindLock) {
+		s.Unlock(a)
+		if s.Interrupted() || s.Blocked() != 0 || s.Held(MaintenanceLock|SegmentListLock|SnapshotLock|WriteBehindLock) {
 			t.Errorf("state is not clean after all locks were released: %+v", s)
 		}
 	}
@@ -199,7 +200,8 @@ func TestLockCompatibility(t *testing.T) {
 	if s.Blocked() != Paused {
 		t.Error("appends are not paused")
 	}
-	if s.Unlock(SegmentListLock); s.Blocked() != 0 {
+	s.Unlock(SegmentListLock)
+	if s.Blocked() != 0 {
 		t.Error("appends are still paused after SegmentListLock was released")
 	}
 }

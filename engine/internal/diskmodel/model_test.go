@@ -18,7 +18,8 @@ func TestTheThresholdFollowsTheCostOfASync(t *testing.T) {
 		others, _ := m.Thresholds(bytes, at)
 		return others.Begin
 	}
-	if observe(20, time.Second); begin(group, now) != writeOnce {
+	observe(20, time.Second)
+	if begin(group, now) != writeOnce {
 		t.Error("it estimates without the cost of a byte")
 	}
 	observe(0, group*perByte)
@@ -34,7 +35,8 @@ func TestTheThresholdFollowsTheCostOfASync(t *testing.T) {
 	if light, later := begin(group/4, now), begin(group, now.Add(time.Minute)); light != writeOnce || later != writeOnce/8 {
 		t.Errorf("it is %d bytes for a light group, and %d a minute later", light, later)
 	}
-	if m.Configure(Limits{Throughput: 150e6, IOPS: 1000}); begin(group, now) != 150_000 {
+	m.Configure(Limits{Throughput: 150e6, IOPS: 1000})
+	if begin(group, now) != 150_000 {
 		t.Errorf("it is %d bytes with configured limits", begin(group, now))
 	}
 }

@@ -98,7 +98,8 @@ func TestWriterLeavesNothingBehind(t *testing.T) {
 	for n := 0; ; n++ {
 		mem, left := disk.NewMem(), n
 		d := disk.Inject(mem, func(op disk.Op, _ string) error {
-			if left--; left == -1 && op != "remove" {
+			left--
+			if left == -1 && op != "remove" {
 				return broken
 			}
 			return nil
@@ -176,7 +177,8 @@ func TestCrash(t *testing.T) {
 	for n := 0; ; n++ {
 		mem, left := disk.NewMem(), n
 		err := writeAll(disk.Inject(mem, func(disk.Op, string) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errors.New("power cut")
 			}
 			return nil

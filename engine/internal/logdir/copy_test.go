@@ -11,7 +11,8 @@ func TestReadAround(t *testing.T) {
 	file := bytes.Repeat([]byte{7}, 5*pageSize)
 	failWith := func(err error) func([]byte, int64) error {
 		return func(p []byte, pos int64) error {
-			if copy(p, file[pos:]); pos < 3*pageSize && pos+int64(len(p)) > 2*pageSize {
+			copy(p, file[pos:])
+			if pos < 3*pageSize && pos+int64(len(p)) > 2*pageSize {
 				return err
 			}
 			return nil

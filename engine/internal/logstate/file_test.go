@@ -50,7 +50,8 @@ func FuzzParseBody(f *testing.F) {
 			return
 		}
 		again := append(r.append(nil), r.rest...)
-		if putCRC(again); !bytes.Equal(again, b) {
+		putCRC(again)
+		if !bytes.Equal(again, b) {
 			t.Error("round trip changed the snapshot")
 		}
 	})

@@ -143,7 +143,8 @@ func TestWaitsEnd(t *testing.T) {
 			for range 2 { // the second waits for its turn
 				go func() { results <- p.Wait(Delete, 1<<40, canceled) }()
 			}
-			if time.Sleep(recheck); len(results) > 0 {
+			time.Sleep(recheck)
+			if len(results) > 0 {
 				t.Fatal("a terabyte did not wait")
 			}
 			switch how {

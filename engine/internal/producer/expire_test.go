@@ -13,7 +13,8 @@ func TestUndatedProducerGetsTheFullTime(t *testing.T) {
 	table.Update(batchOf(1, 0, 0, 1, 0))
 	for hours, known := range []int{1, 1, 0} {
 		table.SetTime(time.Date(2030, 1, 1, hours, 0, 0, 0, time.UTC))
-		if table.Expire(2*time.Hour, func(batch.ProducerID) bool { return false }); table.Len() != known {
+		table.Expire(2*time.Hour, func(batch.ProducerID) bool { return false })
+		if table.Len() != known {
 			t.Errorf("%d hours after the first check, %d producers are known", hours, table.Len())
 		}
 	}

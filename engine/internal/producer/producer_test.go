@@ -132,7 +132,8 @@ func TestTableIsBounded(t *testing.T) {
 	b := sentBatch(0, 0, 1, 0)
 	for i := range 3 * MaxProducers {
 		b = batchOf(batch.ProducerID(i), 0, 0, 1, batch.Offset(i))
-		if table.Update(b); table.Len() > MaxProducers {
+		table.Update(b)
+		if table.Len() > MaxProducers {
 			t.Fatalf("I3: %d producers", table.Len())
 		}
 	}
@@ -168,7 +169,8 @@ func TestMarkersOfAReplacedCoordinator(t *testing.T) {
 		t.Errorf("from a snapshot: %d, %d, %d; %v", again.Coordinator(1), again.Coordinator(2), again.Coordinator(3), err)
 	}
 	table.SetTime(time.Now())
-	if table.Expire(0, func(batch.ProducerID) bool { return false }); table.Len() != 0 || len(table.coordinators) != 0 {
+	table.Expire(0, func(batch.ProducerID) bool { return false })
+	if table.Len() != 0 || len(table.coordinators) != 0 {
 		t.Errorf("%d producers and %d coordinators are left", table.Len(), len(table.coordinators))
 	}
 }
@@ -310,7 +312,8 @@ func TestMarkersKeepTheirProducerKnown(t *testing.T) {
 	expect(sentBatch(0, 1, 1, 2), "accepted") // the next transaction, in the same epoch
 	expect(markerOf(1, 0, 5, 3), "replaced")
 	later(day + time.Hour)
-	if table.Expire(day, notBusy); table.Len() != 0 {
+	table.Expire(day, notBusy)
+	if table.Len() != 0 {
 		t.Error("the producer never expired")
 	}
 }

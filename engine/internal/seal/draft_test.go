@@ -25,12 +25,14 @@ func TestDraftWithBlocks(t *testing.T) {
 
 				var known Blocks
 				b := make(batch.Batch, size)
-				if known.Copy(b, random[:size], int64(pos+miss)); !bytes.Equal(b, random[:size]) {
+				known.Copy(b, random[:size], int64(pos+miss))
+				if !bytes.Equal(b, random[:size]) {
 					t.Fatalf("%d bytes at %d: the copy differs", size, pos)
 				}
 				b.Stamp(7, 3)
 				want.add(b)
-				if d.Add(b, &known); !reflect.DeepEqual(d.sums, want) || size == len(random) && known.n != len(known.sums) {
+				d.Add(b, &known)
+				if !reflect.DeepEqual(d.sums, want) || size == len(random) && known.n != len(known.sums) {
 					t.Errorf("%d bytes at %d, expected at %d, %d known blocks: the checksums are %x, want %x",
 						size, pos, pos+miss, known.n, d.sums.table, want.table)
 				}

@@ -359,7 +359,8 @@ func TestCrash(t *testing.T) {
 		}
 		left := n
 		_, err = Build(disk.Inject(mem, func(disk.Op, string) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errors.New("power cut")
 			}
 			return nil

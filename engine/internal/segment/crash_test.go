@@ -202,7 +202,8 @@ func TestRemoveCrash(t *testing.T) {
 		release(t, neighbour)
 		left := n
 		err := remove(disk.Inject(mem, func(disk.Op, string) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errors.New("power cut")
 			}
 			return nil

@@ -165,7 +165,8 @@ func TestWalkGivesControlBatchesWhole(t *testing.T) {
 	if err := s.Walk(0, s.Size(), func(_ int64, h batch.Batch, _ int64) bool { check(i, h); i++; return true }); err != nil || i != len(all) {
 		t.Fatal(i, err)
 	}
-	if i = 0; len(all[303].Batch) != MaxControl || len(all[333].Batch) <= MaxControl {
+	i = 0
+	if len(all[303].Batch) != MaxControl || len(all[333].Batch) <= MaxControl {
 		t.Error(len(all[303].Batch), len(all[333].Batch))
 	}
 	again := open(nil, s.file, s.Path, s.Base, 600)

@@ -70,4 +70,3 @@ type Removal struct {
 	// Engine.MarkDiverged until Log.ConfirmComplete.
 	Replaced bool
 }
-

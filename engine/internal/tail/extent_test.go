@@ -56,7 +56,8 @@ func TestExtentsRead(t *testing.T) {
 			xs.Add(chunk.Extent(held, next+1, next+2))
 			chunk.Release()
 		}
-		if xs.Read(&p, 0, next, 1<<20); p.Size != 0 || len(xs) != 2 {
+		xs.Read(&p, 0, next, 1<<20)
+		if p.Size != 0 || len(xs) != 2 {
 			t.Fatalf("after eviction %d bytes are read, and %d extents are left", p.Size, len(xs))
 		}
 	})

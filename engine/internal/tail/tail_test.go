@@ -252,17 +252,20 @@ func TestMemoryFollowsTheReaders(t *testing.T) {
 		write()
 		write()
 	}
-	if trim(lagPeriods); released > 0 {
+	trim(lagPeriods)
+	if released > 0 {
 		t.Errorf("%d chunks were released while the reader's lag counts", released)
 	}
-	if trim(1); len(c.ring) != least || released != most-least {
+	trim(1)
+	if len(c.ring) != least || released != most-least {
 		t.Errorf("%d chunks remain after the reader has gone, and %d were released", len(c.ring), released)
 	}
 	held, by, _ := c.Hold([]byte("pinned"))
 	if !trim(idlePeriods+1) || len(c.ring) != 1 || string(held) != "pinned" {
 		t.Errorf("T1: an idle cache keeps %d chunks, want the pinned one", len(c.ring))
 	}
-	if by.Release(); trim(1) {
+	by.Release()
+	if trim(1) {
 		t.Error("an idle cache still holds memory")
 	}
 	write()

@@ -111,7 +111,8 @@ func TestEntriesStayAsTheyAre(t *testing.T) {
 	x := indexOf(four()[:3])
 	given := x.Entries()
 	x.Add(four()[3])
-	if _ = append(given, Aborted{}); !slices.Equal(given, four()[:3]) || !slices.Equal(x.Entries(), four()) {
+	_ = append(given, Aborted{})
+	if !slices.Equal(given, four()[:3]) || !slices.Equal(x.Entries(), four()) {
 		t.Errorf("%v, and now %v", given, x.Entries())
 	}
 }
@@ -121,7 +122,8 @@ func TestFullIsToBeRolled(t *testing.T) {
 	if x.Full() {
 		t.Error("full too early")
 	}
-	if x.entries = append(x.entries, Aborted{}); !x.Full() || x.Len() != MaxAborted {
+	x.entries = append(x.entries, Aborted{})
+	if !x.Full() || x.Len() != MaxAborted {
 		t.Error("not full")
 	}
 }

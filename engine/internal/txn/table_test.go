@@ -170,7 +170,8 @@ func TestOpenTransactionsAreListed(t *testing.T) {
 		t.Errorf("%v has ended", o)
 	}
 	n := 0
-	if l.Each(func(Open) bool { n++; return false }); n != 1 {
+	l.Each(func(Open) bool { n++; return false })
+	if n != 1 {
 		t.Errorf("Each made %d calls although f returned false", n)
 	}
 }
@@ -204,7 +205,8 @@ func TestTableIsBoundedWithoutSettle(t *testing.T) {
 	if got := table.Stable(next); got != next {
 		t.Errorf("stable %d of %d", got, next)
 	}
-	if table.Prune(next); len(table.decided) != 0 {
+	table.Prune(next)
+	if len(table.decided) != 0 {
 		t.Errorf("%d are kept", len(table.decided))
 	}
 }

@@ -37,7 +37,8 @@ func writeAndSync(t *testing.T, s *FS, q disk.Queue, n int) (writeErr, syncErr e
 	q.Wait()
 	for i, w := range writes {
 		got, _ := os.ReadFile(filepath.Join(dir, fmt.Sprint(i)))
-		if writeErr = errors.Join(writeErr, w.Err); w.Err == nil && !bytes.Equal(got, append(make([]byte, disk.PageSize), pages...)) {
+		writeErr = errors.Join(writeErr, w.Err)
+		if w.Err == nil && !bytes.Equal(got, append(make([]byte, disk.PageSize), pages...)) {
 			t.Errorf("file %d has the wrong content", i)
 		}
 	}

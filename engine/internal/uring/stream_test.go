@@ -27,7 +27,8 @@ type breaking struct {
 }
 
 func (b *breaking) submit() (int, error) {
-	if b.left--; b.left < 0 {
+	b.left--
+	if b.left < 0 {
 		return 0, syscall.ENXIO
 	}
 	return b.queue.submit()

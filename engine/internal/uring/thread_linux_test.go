@@ -73,7 +73,8 @@ func TestThreadWithRequestsRunsNothingElse(t *testing.T) {
 				case thread = <-own.threads:
 					ring = own
 				}
-				if runtime.Gosched(); syscall.Gettid() == thread {
+				runtime.Gosched()
+				if syscall.Gettid() == thread {
 					t.Error("another goroutine runs on a thread that has a request in flight")
 				}
 				ring.set(func() { ring.allowed++ })

@@ -75,7 +75,8 @@ func TestStamp(t *testing.T) {
 				time.Sleep(time.Hour)
 				for range 2 {
 					state, _ := v.Clock()
-					if skew = 0; restart {
+					skew = 0
+					if restart {
 						v = start(state)
 					}
 					time.Sleep(day)

@@ -58,7 +58,8 @@ func TestClaimsSeeEachOther(t *testing.T) {
 			}
 			second := make(chan error, 1)
 			go func() { second <- v.CheckSpace(300, Records) }()
-			if synctest.Wait(); len(second) > 0 {
+			synctest.Wait()
+			if len(second) > 0 {
 				t.Fatalf("the second claim has not waited: %v", <-second)
 			}
 			g.free.Add(-allocated)

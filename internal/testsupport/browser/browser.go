@@ -179,19 +179,22 @@ func (p *Page) handleEvent(m message) (err error) {
 	switch m.Method {
 	case "Page.lifecycleEvent":
 		var e struct{ Name, LoaderID string }
-		if err = json.Unmarshal(m.Params, &e); e.Name == "load" {
+		err = json.Unmarshal(m.Params, &e)
+		if e.Name == "load" {
 			p.loaded = e.LoaderID
 		}
 	case "Log.entryAdded":
 		var e struct {
 			Entry struct{ Level, Text, URL string }
 		}
-		if err = json.Unmarshal(m.Params, &e); e.Entry.Level == "error" {
+		err = json.Unmarshal(m.Params, &e)
+		if e.Entry.Level == "error" {
 			p.errors = append(p.errors, e.Entry.Text+" at "+e.Entry.URL)
 		}
 	case "Runtime.consoleAPICalled":
 		var e struct{ Type string }
-		if err = json.Unmarshal(m.Params, &e); e.Type == "error" {
+		err = json.Unmarshal(m.Params, &e)
+		if e.Type == "error" {
 			p.errors = append(p.errors, string(m.Params))
 		}
 	case "Runtime.exceptionThrown":

@@ -22,7 +22,8 @@ func TestAwaitReady(t *testing.T) {
 		} else {
 			got = p.Listeners()
 		}
-		if p.Kill(); got != want || p.Running() {
+		p.Kill()
+		if got != want || p.Running() {
 			t.Errorf("%s: got %q, want %q; running: %v", script, got, want, p.Running())
 		}
 	}

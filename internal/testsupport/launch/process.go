@@ -174,7 +174,8 @@ func (r *readiness) Write(p []byte) (int, error) {
 	n, err := r.log.Write(p)
 	for r.listeners == "" {
 		line, rest, complete := bytes.Cut(p, []byte("\n"))
-		if r.partial, p = append(r.partial, line...), rest; !complete {
+		r.partial, p = append(r.partial, line...), rest
+		if !complete {
 			break
 		}
 		// The supervisor relays the lines of its brokers with a prefix.

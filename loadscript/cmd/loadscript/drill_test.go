@@ -226,7 +226,8 @@ func TestDrillFlags(t *testing.T) {
 		"run @std/drill.star --while y --hook-timeout 0s":               "must be above 0s",
 	} {
 		var out bytes.Buffer
-		if execute(t.Context(), strings.Fields(args), &out, &out); !strings.Contains(out.String(), want) {
+		execute(t.Context(), strings.Fields(args), &out, &out)
+		if !strings.Contains(out.String(), want) {
 			t.Errorf("%s: no %q in\n%s", args, want, &out)
 		}
 	}

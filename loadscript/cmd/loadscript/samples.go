@@ -30,7 +30,8 @@ func printSamples(w io.Writer, p *plan.Plan, now time.Time) error {
 			if flow.Value.Kind == plan.ValueBytes && len(flow.Generators()) == 1 {
 				continue
 			}
-			if flows++; flows > sampleFlows {
+			flows++
+			if flows > sampleFlows {
 				continue
 			}
 			records, err := gen.NewRecords(flow, s.RecordSeed(), n, 0, 1)

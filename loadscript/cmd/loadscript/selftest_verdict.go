@@ -191,7 +191,8 @@ func checkOutputsAgree(res *report.Results) error {
 			wrong = append(wrong, output)
 		}
 	}
-	if slices.Sort(wrong); len(wrong) > 0 {
+	slices.Sort(wrong)
+	if len(wrong) > 0 {
 		return fmt.Errorf("exit code %d is contradicted by %s", res.Verdict.ExitCode, strings.Join(wrong, " and "))
 	}
 	return nil

@@ -75,7 +75,8 @@ func (f *sweepFlags) run(cmd *cobra.Command, cl commandLine, common *variantFlag
 	if err != nil {
 		return err
 	}
-	if opts.Log = stderr; opts.Dir == "" {
+	opts.Log = stderr
+	if opts.Dir == "" {
 		base := filepath.Base(variants[0].Plan.Script)
 		opts.Dir = filepath.Join("loadscript-results", strings.TrimSuffix(base, filepath.Ext(base))+"-sweep-"+time.Now().Format("20060102-150405"))
 	}

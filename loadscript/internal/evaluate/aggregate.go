@@ -171,7 +171,8 @@ func (g *aggregate) value(out *report.Threshold) bool {
 	case "max":
 		out.Value = g.max
 	case "min":
-		if out.Value = g.min; math.IsInf(g.min, 1) { // a short stage has no full second
+		out.Value = g.min
+		if math.IsInf(g.min, 1) { // a short stage has no full second
 			out.Value = g.sum / g.width
 		}
 	case "mean", "":

@@ -96,7 +96,8 @@ func (ev *Evaluator) uncovered(metric string, total int64, count func(measure.Co
 			rest.sum += max(float64(count(ev.metrics.Sum(lo, hi, t.Topic)))-w.within.sum, 0)
 		}
 		var got report.Threshold
-		if rest.value(&got); !holds(got, t) {
+		rest.value(&got)
+		if !holds(got, t) {
 			unseen = max(unseen, rest.sum)
 		}
 	}

@@ -22,7 +22,8 @@ const maxLifetimePoints = 2048
 
 // add extends the lifetime to the given time, and records the value if use is set.
 func (l *lifetime) add(at time.Duration, y float64, use bool) {
-	if l.end = at; !use {
+	l.end = at
+	if !use {
 		return
 	}
 	if len(l.points) == maxLifetimePoints {

@@ -71,7 +71,8 @@ func (r *faultTracker) observe(row report.Second) {
 		r.inside = 0
 		return
 	}
-	if r.inside++; r.inside == 1 {
+	r.inside++
+	if r.inside == 1 {
 		r.since = max(begin, r.event.EndNs)
 	}
 	r.recovered = r.inside >= steadyRows && r.applicationWorks()

@@ -118,13 +118,15 @@ func (run simRun) evaluate() report.Scenario {
 				}
 			}
 			traffic[j] = measure.Traffic{Sent: sent, Acked: sent - failed, Dropped: s.dropped[j]}
-			if pending[j] += failed; i >= run.errorsAt {
+			pending[j] += failed
+			if i >= run.errorsAt {
 				traffic[j].Errors, pending[j] = pending[j], 0
 			}
 			row.Handed, row.Acked, row.Dropped = row.Handed+sent, row.Acked+sent-failed, row.Dropped+s.dropped[j]
 			row.Errors += traffic[j].Errors
 		}
-		if rss += s.leaked; !s.unmeasured {
+		rss += s.leaked
+		if !s.unmeasured {
 			row.Brokers = []report.Broker{{ID: 1, RSS: rss + int64(i%5)<<20}}
 			row.Lag, row.Lags = s.lag, map[string]int64{"billing": s.lag}
 		}
@@ -301,7 +303,8 @@ func TestWorseRunNeverGetsBetterVerdict(t *testing.T) {
 					after.ExitCode, before.ExitCode, strings.Join(steps, "\n"), before.Reasons, after.Thresholds)
 			}
 			hidden := run
-			if hidden.expired = true; run.lost+run.skipped > 0 && grade(hidden.evaluate()) == 0 {
+			hidden.expired = true
+			if run.lost+run.skipped > 0 && grade(hidden.evaluate()) == 0 {
 				t.Fatalf("seed %d: retention makes the run pass after these steps:\n%s", seed, strings.Join(steps, "\n"))
 			}
 			before, failures = after, failures+min(grade(after), 1)

@@ -30,7 +30,8 @@ func (t *Throttle) take(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	longest := t.longest
-	if t.longest = 0; t.until.After(now) {
+	t.longest = 0
+	if t.until.After(now) {
 		t.longest = t.last
 	}
 	return longest

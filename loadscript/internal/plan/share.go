@@ -133,7 +133,8 @@ func (c *flowChecker) share(f *Consume, s *Scenario) {
 		if p.Topic.Name != f.Topic.Name {
 			continue
 		}
-		if produced = true; p.Acks != "all" {
+		produced = true
+		if p.Acks != "all" {
 			c.add(p.Pos, "acks", fmt.Sprintf(`share_consume(…) verifies records by offset, so the producers of %q need acks = "all"`,
 				f.Topic.Name), `acks = "all"`)
 		}

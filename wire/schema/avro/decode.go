@@ -45,7 +45,8 @@ type decoder struct {
 }
 
 func (d *decoder) fail(err error) {
-	if d.in = nil; d.err == nil {
+	d.in = nil
+	if d.err == nil {
 		d.err = err
 	}
 }
@@ -87,7 +88,8 @@ func (d *decoder) name(s string) {
 }
 
 func (d *decoder) value(t *node, depth int) {
-	if d.steps--; d.steps < 0 || depth > limit.Depth || len(d.out) > d.limit {
+	d.steps--
+	if d.steps < 0 || depth > limit.Depth || len(d.out) > d.limit {
 		d.fail(limit.ErrValue)
 		return
 	}
@@ -131,7 +133,8 @@ func (d *decoder) value(t *node, depth int) {
 		for _, f := range t.fields {
 			d.name(f.name)
 			d.out = append(d.out, ':')
-			if d.value(f.of, depth+1); d.err != nil {
+			d.value(f.of, depth+1)
+			if d.err != nil {
 				d.path = fmt.Sprintf(".%.100s%s", f.name, d.path)
 				return
 			}

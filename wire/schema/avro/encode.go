@@ -262,7 +262,8 @@ func (e *Encoder) union(t *node, i int, d Dialect, depth int) bool {
 			if b.kind == "null" && v.text[0] != 'n' {
 				continue
 			}
-			if tried++; e.long(int64(n)) && e.value(b, i, d, depth+1) {
+			tried++
+			if e.long(int64(n)) && e.value(b, i, d, depth+1) {
 				return true
 			}
 			e.out = e.out[:start]

@@ -26,7 +26,8 @@ func tokenize(tokens []token, text []byte, at int) ([]token, int) {
 			tokens, at = tokenize(tokens, text, at)
 			count++
 		}
-		if at++; text[start] == '{' {
+		at++
+		if text[start] == '{' {
 			count /= 2
 		}
 	case '"':

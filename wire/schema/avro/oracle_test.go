@@ -160,16 +160,19 @@ func TestAgreesWithApacheAvro(t *testing.T) {
 	counts := map[string]int{}
 	for i, want := range theirs {
 		// Apache Avro throws an exception at an ambiguous alias, even in a branch of a union that plays no part.
-		if counts[want]++; want == "ambiguous" && ours[i] != "invalid" {
+		counts[want]++
+		if want == "ambiguous" && ours[i] != "invalid" {
 			continue
 		}
 		if ours[i] != want {
-			if counts["disagreements"]++; counts["disagreements"] <= 5 {
+			counts["disagreements"]++
+			if counts["disagreements"] <= 5 {
 				t.Errorf("got %s, want %s:\n%s", ours[i], theirs[i], strings.Replace(lines[i], "\t", "\n", 1))
 			}
 		}
 	}
-	if t.Log(counts); min(counts["compatible"], counts["incompatible"]) < *pairsFlag/4 {
+	t.Log(counts)
+	if min(counts["compatible"], counts["incompatible"]) < *pairsFlag/4 {
 		t.Error("too few verdicts of one kind for the test to mean much")
 	}
 }

@@ -104,7 +104,8 @@ func TestParsesLikeApacheAvro(t *testing.T) {
 		}
 		switch {
 		case got != want || s == nil && printed != "invalid":
-			if counts["disagreements"]++; counts["disagreements"] <= 5 {
+			counts["disagreements"]++
+			if counts["disagreements"] <= 5 {
 				t.Errorf("%s\nis printed as %s\n got %s\nwant %s", lines[i], printed, got, want)
 			}
 		case s == nil:
@@ -117,7 +118,8 @@ func TestParsesLikeApacheAvro(t *testing.T) {
 			counts["plain"]++
 		}
 	}
-	if t.Log(counts); min(counts["invalid"], counts["forward"], counts["references"], counts["plain"]) < *textsFlag/500 {
+	t.Log(counts)
+	if min(counts["invalid"], counts["forward"], counts["references"], counts["plain"]) < *textsFlag/500 {
 		t.Error("too few texts of one kind for the test to mean much")
 	}
 }

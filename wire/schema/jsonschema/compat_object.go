@@ -12,7 +12,8 @@ const openRemedy = `set the compatibility policy LENIENT, or start from a schema
 
 func (k *checker) object(r *node, w writer) (reasons []compat.Reason) {
 	for _, name := range sorted(k, r.required) {
-		if k.Spend(len(w.nodes)); !w.requires(name) && !(k.relaxed() && r.properties[name] != nil && r.properties[name].hasDefault) {
+		k.Spend(len(w.nodes))
+		if !w.requires(name) && !(k.relaxed() && r.properties[name] != nil && r.properties[name].hasDefault) {
 			reasons = k.Add(reasons, name, k.Fail("REQUIRED_ATTRIBUTE_ADDED",
 				k.Pick("the property is now required", "the property is no longer required"),
 				k.Pick(`remove it from "required"`, `keep it in "required"`)))
@@ -127,7 +128,8 @@ func (k *checker) others(w writer, g region) writer {
 			schemas = append(schemas, n.patterns[g.pattern])
 			continue
 		}
-		if g.writer = n; k.regions[g] == nil {
+		g.writer = n
+		if k.regions[g] == nil {
 			k.regions[g] = k.choice(g)
 		}
 		if k.regions[g] != anything {

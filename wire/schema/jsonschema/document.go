@@ -138,7 +138,8 @@ func (d *document) identify(o object, base *url.URL, isRoot bool) (*url.URL, err
 		if inner != base {
 			d.name(inner.String(), o)
 		}
-		if base, anchors = inner, append(anchors, fragment); isRoot {
+		base, anchors = inner, append(anchors, fragment)
+		if isRoot {
 			d.id = base.String()
 		}
 	}
@@ -172,7 +173,8 @@ func (d *document) find(resource, fragment string) (v any, ok bool) {
 	if fragment != "" && fragment[0] != '/' {
 		return d.targets[resource+"#"+fragment], d.targets[resource+"#"+fragment] != nil
 	}
-	if v, ok = d.targets[resource], d.targets[resource] != nil; resource == d.id || resource == noBase.String() {
+	v, ok = d.targets[resource], d.targets[resource] != nil
+	if resource == d.id || resource == noBase.String() {
 		v, ok = d.value, true
 	}
 	for _, step := range strings.Split(fragment, "/")[1:] {

@@ -266,7 +266,8 @@ func (k *keywords) bound(key, exclusive string, sign int) bound {
 func (k *keywords) read() {
 	for _, key := range refKeywords {
 		if ref, ok := get[string](k, key, "a string"); ok {
-			if k.reference(ref); k.from.draft < 2019 { // the other keywords have no effect
+			k.reference(ref)
+			if k.from.draft < 2019 { // the other keywords have no effect
 				return
 			}
 		}
@@ -313,7 +314,8 @@ func (k *keywords) counts(name string, least int64) [2]int64 {
 		if r := k.number(key); r != nil && (!r.IsInt() || r.Sign() < 0) {
 			k.malformed(key, "a whole number")
 		} else if r != nil {
-			if counts[end] = math.MaxInt64; r.Num().IsInt64() {
+			counts[end] = math.MaxInt64
+			if r.Num().IsInt64() {
 				counts[end] = r.Num().Int64()
 			}
 		}

@@ -264,7 +264,8 @@ func (b *shapeBuilder) objects(c conjunction) *shape.Shape {
 		object.Fields = append(object.Fields, shape.Field{Name: name, Shape: b.of(c.member(&name)...), Optional: !required[name]})
 	}
 	object.Min = max(count.Min-int64(len(required)), 0)
-	if object.Max = object.Min; len(required) == 0 {
+	object.Max = object.Min
+	if len(required) == 0 {
 		object.Max = count.Max
 	}
 	if object.Max > 0 {

@@ -73,11 +73,13 @@ func (r rest) evaluation(budget *int) (e evaluation) {
 			queue = &certain
 		}
 		n := (*queue)[0]
-		if *queue = (*queue)[1:]; seen[n] {
+		*queue = (*queue)[1:]
+		if seen[n] {
 			continue
 		}
 		branches := slices.Concat(n.any, n.one, n.conditional)
-		if *budget -= 1 + len(n.all) + len(branches); n != r.of {
+		*budget -= 1 + len(n.all) + len(branches)
+		if n != r.of {
 			*budget -= len(n.properties) + len(n.patterns) + len(n.prefix)
 		}
 		if *budget < 0 {
@@ -98,7 +100,8 @@ func (r rest) evaluation(budget *int) (e evaluation) {
 
 // add adds what n evaluates itself, and reports whether there is any.
 func (e *evaluation) add(n *node, s side) bool {
-	if e.all = e.all || n.evaluatesRest[s]; s == itemSide {
+	e.all = e.all || n.evaluatesRest[s]
+	if s == itemSide {
 		e.prefix = max(e.prefix, len(n.prefix))
 		return n.evaluatesRest[s] || len(n.prefix) > 0
 	}

@@ -60,7 +60,8 @@ func (f *File) MessageAt(indexes []int) (*Message, error) {
 func declared(messages protoreflect.MessageDescriptors, n int) int {
 	for i := range messages.Len() {
 		if !messages.Get(i).IsMapEntry() {
-			if n--; n < 0 {
+			n--
+			if n < 0 {
 				return i
 			}
 		}

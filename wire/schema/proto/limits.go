@@ -102,7 +102,8 @@ func ImportCost(text string) int64 {
 		case "=", ",", ":", "[", "(", "optional", "option", "import", "reserved", "extensions":
 			parts++
 		case "{", "<": // a message, or a map's entry with its two fields
-			if parts, depth = parts+2, depth+1; token == "<" {
+			parts, depth = parts+2, depth+1
+			if token == "<" {
 				parts += 3
 			}
 			deepest = max(deepest, depth)
@@ -128,7 +129,8 @@ func checkText(text string) error {
 		case isNameByte(c) && len(token) > maxName:
 			return errLongName
 		case strings.IndexByte("{[(<", c) >= 0:
-			if depth++; depth > limit.Depth {
+			depth++
+			if depth > limit.Depth {
 				return limit.ErrDepth
 			}
 		case strings.IndexByte("}])>", c) >= 0:

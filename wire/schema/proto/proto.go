@@ -77,7 +77,8 @@ func (m *Message) Indexes() []int {
 				n--
 			}
 		}
-		if indexes = append(indexes, n); !nested {
+		indexes = append(indexes, n)
+		if !nested {
 			slices.Reverse(indexes)
 			return indexes
 		}

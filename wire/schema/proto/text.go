@@ -40,13 +40,15 @@ func IndexesInText(text, message string) (indexes []int, isText bool) {
 		case token == "{" && last[0] == "message" && last[1] != "=" && (len(scopes) == 1 || top.name != ""):
 			isText = true
 			s := scope{name: last[1], index: top.children}
-			if top.children++; top.name != "" {
+			top.children++
+			if top.name != "" {
 				s.name = top.name + "." + s.name
 			}
 			if len(s.name) > len(message) {
 				s.name = "" // neither it nor its children can match
 			}
-			if scopes = append(scopes, s); s.name != "" && strings.HasSuffix(message, s.name) {
+			scopes = append(scopes, s)
+			if s.name != "" && strings.HasSuffix(message, s.name) {
 				found[s.name] = nil
 				for _, outer := range scopes[1:] {
 					found[s.name] = append(found[s.name], outer.index)

@@ -23,7 +23,8 @@ func (r *Reader) next() (byte, error) {
 	if err != nil {
 		return 0, err
 	}
-	if r.at++; c == '\n' {
+	r.at++
+	if c == '\n' {
 		r.line++
 	}
 	if c == '\r' && r.lines && r.startsWith("\n") {
@@ -34,7 +35,8 @@ func (r *Reader) next() (byte, error) {
 
 // take reads n bytes into buf. It grows buf as data arrives, so a false length allocates nothing.
 func (r *Reader) take(n int64) error {
-	if r.buf = r.buf[:0]; n < 0 || n > maxField {
+	r.buf = r.buf[:0]
+	if n < 0 || n > maxField {
 		return fmt.Errorf("invalid length of %d bytes: the limit is %d", n, maxField)
 	}
 	for left := int(n); left > 0; {
@@ -202,7 +204,8 @@ func (r *Reader) json() error {
 			done = true
 			continue
 		}
-		if r.skip(b); len(r.buf) >= maxField {
+		r.skip(b)
+		if len(r.buf) >= maxField {
 			return fmt.Errorf("a JSON value has more than %d bytes", maxField)
 		}
 		r.buf = append(r.buf, c)

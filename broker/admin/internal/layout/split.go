@@ -42,7 +42,8 @@ func split(layout string) (all []token, err error) {
 			text(rest[:2], rest[1])
 		default:
 			t := token{verb: rest[1]}
-			if n = 2; strings.HasPrefix(rest[2:], "{") {
+			n = 2
+			if strings.HasPrefix(rest[2:], "{") {
 				size, err := argument(t.verb, rest[3:])
 				if err != nil {
 					return nil, fmt.Errorf("%%%c{: %w", t.verb, err)
@@ -84,7 +85,8 @@ func argument(verb byte, s string) (int, error) {
 			case '{':
 				open++
 			case '}':
-				if open--; open == 0 {
+				open--
+				if open == 0 {
 					return i, nil
 				}
 			}

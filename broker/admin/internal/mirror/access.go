@@ -168,7 +168,8 @@ func (all rules) denials() string {
 func (all rules) grantees(mirrors map[string]bool) []grantee {
 	named, hosts := map[grantee]bool{}, map[string]bool{}
 	for _, a := range all {
-		if named[grantee{a.Principal, a.Host}] = true; a.Principal == anyUser {
+		named[grantee{a.Principal, a.Host}] = true
+		if a.Principal == anyUser {
 			hosts[a.Host] = true
 		}
 	}
@@ -248,7 +249,8 @@ func (c accessComparison) compareResource(r resource, want, have rules, open boo
 			after := c.target.knows(g.principal) && have.allow(g, op)
 			used, usable = used || before, usable || after
 			if c.target.knows(g.principal) && grants.allow(g, op) {
-				if granted = true; !after && op == kmsg.ACLOperationWrite {
+				granted = true
+				if !after && op == kmsg.ACLOperationWrite {
 					stopped = append(stopped, g.String())
 				}
 			}

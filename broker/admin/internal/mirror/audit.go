@@ -134,7 +134,8 @@ func (a *audit) update(key uint64, change func(*keyState)) {
 	if k.missing() || k.lost() {
 		a.missing--
 	}
-	if change(&k); k.missing() || k.lost() {
+	change(&k)
+	if k.missing() || k.lost() {
 		a.missing++
 	}
 	a.keys[key] = k
@@ -158,7 +159,8 @@ func (a *audit) addSource(b batch.Batch) {
 	default:
 		a.commitSource(records)
 	}
-	if a.read = int64(b.NextOffset()); base == a.contiguous && complete(b) {
+	a.read = int64(b.NextOffset())
+	if base == a.contiguous && complete(b) {
 		a.contiguous = int64(b.NextOffset())
 	}
 }
@@ -172,7 +174,8 @@ func (a *audit) addSourceMarker(b batch.Batch, txn *openTxn) {
 	if kind == batch.Commit {
 		a.commitSource(a.pending[id])
 	}
-	if delete(a.pending, id); txn == nil || base < a.end {
+	delete(a.pending, id)
+	if txn == nil || base < a.end {
 		return
 	}
 	// A marker after the copy's end is younger than the copy's last one, whose timestamp is a broker's too.

@@ -34,7 +34,8 @@ func parseLog(text string) (all []batch.Batch) {
 		default:
 			var builder batch.Builder
 			builder.Add(at, []byte(key), map[bool][]byte{false: []byte("value")}[tombstone])
-			if b = builder.Batch(); transactional {
+			b = builder.Batch()
+			if transactional {
 				const attributes, crc, transactionalBit = 22, 17, 1 << 4
 				b.Renumber(7, 0, 0)
 				b[attributes] |= transactionalBit
@@ -91,7 +92,8 @@ func TestAudit(t *testing.T) {
 		}
 		a.endCopy()
 		for _, b := range parseLog(c.source) {
-			if a.addSource(b); a.decided() {
+			a.addSource(b)
+			if a.decided() {
 				break
 			}
 		}

@@ -88,7 +88,8 @@ func (c *Cluster) fetchOffsets(ctx context.Context, groups []string) map[string]
 			resp, ok := responses[name]
 			g := committed{offsets: map[partitionID]commit{}, err: resp.Err}
 			resp.Fetched.Each(func(o kadm.OffsetResponse) {
-				if g.err = cmp.Or(g.err, o.Err); o.At >= 0 {
+				g.err = cmp.Or(g.err, o.Err)
+				if o.At >= 0 {
 					g.offsets[partitionID{o.Topic, o.Partition}] = commit{o.At, o.Metadata}
 				}
 			})
@@ -179,7 +180,8 @@ func (c *Cluster) commitOffsets(ctx context.Context, group string, commits []rou
 	if slices.ContainsFunc(commits, func(one routedCommit) bool { return one.topicID == topicID{} }) { // see client.ByName
 		find, cancel := context.WithTimeout(ctx, c.Timeout)
 		coordinator := kadm.NewClient(c.Client).FindGroupCoordinators(find, group)[group]
-		if cancel(); coordinator.Err != nil {
+		cancel()
+		if coordinator.Err != nil {
 			return c.wrap(coordinator.Err, "find the coordinator of group "+group, "DESCRIBE on group "+group)
 		}
 		via = c.broker(coordinator.NodeID)

@@ -241,7 +241,8 @@ func (c *Cluster) firstBatches(ctx context.Context, cursors []cursor) map[partit
 		for limit := int32(16 << 10); len(pending) > 1; limit = min(limit*8, partitionFetchBytes) {
 			missing := ask(pending, limit, 0)
 			stuck := limit == partitionFetchBytes && len(missing) == len(pending)
-			if pending = missing; stuck {
+			pending = missing
+			if stuck {
 				break
 			}
 		}

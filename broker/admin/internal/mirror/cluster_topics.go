@@ -53,7 +53,8 @@ func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side)
 			return err
 		})
 	for name, err := range failures {
-		if topics[name].settings = nil; !client.Unsupported(err) {
+		topics[name].settings = nil
+		if !client.Unsupported(err) {
 			topics[name].err = err
 		}
 	}

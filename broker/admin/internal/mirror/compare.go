@@ -298,7 +298,8 @@ func compareBrokers(source, target settings, sourceErr error) (checks []Check) {
 		if !ok {
 			want.value = limit.usual
 		}
-		if compared++; cmp.Compare(level(have), level(want)) == limit.stricter {
+		compared++
+		if cmp.Compare(level(have), level(want)) == limit.stricter {
 			checks = append(checks, newCheck("broker", limit.key, want.value, have.value, Differs,
 				limit.effect+"; set it on the target's brokers, or waive this check"))
 		}

@@ -196,7 +196,8 @@ func (m *mirror) open(ctx context.Context, s *snapshot, topics []*topic, schemas
 	failures := m.target.alterState(ctx, plans, false)
 	var errs []error
 	for _, name := range names {
-		if errs = append(errs, failures[name]); failures[name] == nil {
+		errs = append(errs, failures[name])
+		if failures[name] == nil {
 			o.topics = append(o.topics, name)
 		}
 	}
@@ -233,7 +234,8 @@ func (m *mirror) checkNotReplaced(ctx context.Context, s *snapshot, opened []str
 func endsOf(t *side) []int64 {
 	ends := make([]int64, len(t.logs))
 	for i, l := range t.logs {
-		if ends[i] = l.end; l.err != nil {
+		ends[i] = l.end
+		if l.err != nil {
 			ends[i] = -1
 		}
 	}

@@ -75,7 +75,8 @@ func (d *deadline) restart() {
 }
 
 func (d *deadline) set() {
-	if d.waited = d.target.waits.read(); d.timer == nil {
+	d.waited = d.target.waits.read()
+	if d.timer == nil {
 		d.timer = time.AfterFunc(d.source.Timeout, d.check)
 	} else {
 		d.timer.Reset(d.source.Timeout)

@@ -33,7 +33,8 @@ func TestDeadline(t *testing.T) {
 			d.restart()
 			d.target.waits.begin()
 			time.AfterFunc(c.request, func() { d.target.waits.end(c.err) })
-			if <-ctx.Done(); time.Since(began) != c.after || !errors.Is(context.Cause(ctx), c.want) {
+			<-ctx.Done()
+			if time.Since(began) != c.after || !errors.Is(context.Cause(ctx), c.want) {
 				t.Errorf("%s: after %v: %v", name, time.Since(began), context.Cause(ctx))
 			}
 		})

@@ -257,7 +257,8 @@ func (m *mirror) dropRefused(ctx context.Context, topic string, p settingsPlan) 
 			if err != nil && !permanent(err) {
 				continue
 			}
-			if m.refused[pair] = err != nil; err != nil {
+			m.refused[pair] = err != nil
+			if err != nil {
 				m.progress.note(fmt.Sprintf("%s is left out: %v", pair, err))
 			}
 		}

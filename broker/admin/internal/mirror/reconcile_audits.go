@@ -124,7 +124,8 @@ func (m *mirror) startAudit(ctx context.Context, t *topic, source, target partit
 		case <-ctx.Done():
 			run.err = ctx.Err()
 		}
-		if close(run.done); run.err == nil {
+		close(run.done)
+		if run.err == nil {
 			m.streams.requestRound()
 		}
 	})
@@ -196,7 +197,8 @@ func (m *mirror) audit(ctx context.Context, source, target partitionLog, compact
 	if err != nil || first.stale == "" {
 		return first, err
 	}
-	if m.target.listOffsets(ctx, []*partitionLog{&target}); target.err != nil {
+	m.target.listOffsets(ctx, []*partitionLog{&target})
+	if target.err != nil {
 		return finding{}, target.err
 	}
 	second, err := m.auditOnce(ctx, seed, source, target, compacted, retention)
@@ -262,7 +264,8 @@ func (m *mirror) scan(ctx context.Context, c *Cluster, at cursor, compacted bool
 			return 0, f.err
 		}
 		for b := f.first(); b != nil; b = f.first() {
-			if f.batches = f.batches[len(b):]; b.CRC() != b.ComputeCRC() {
+			f.batches = f.batches[len(b):]
+			if b.CRC() != b.ComputeCRC() {
 				return 0, fmt.Errorf("%s: the batch at offset %d of %s is corrupt", c.Name, b.BaseOffset(), at.partitionID)
 			}
 			if int64(b.NextOffset()) > at.offset && !visit(b) {

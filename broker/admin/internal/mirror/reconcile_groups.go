@@ -57,7 +57,8 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 				g.name, evidence, m.target.Name))
 		}
 		c := planGroup(g, targets, s.sourceCluster, m.writer, final)
-		if entries = append(entries, c.before...); len(c.commits)+len(c.deletes)+len(g.settings) > 0 {
+		entries = append(entries, c.before...)
+		if len(c.commits)+len(c.deletes)+len(g.settings) > 0 {
 			changes = append(changes, c)
 		}
 	}
@@ -134,7 +135,8 @@ func planGroup(g *group, targets map[string]*side, sourceCluster, writer string,
 			}
 			changed = true
 		}
-		if rest = rest[n:]; !changed {
+		rest = rest[n:]
+		if !changed {
 			continue
 		}
 		key := offsetsKey(sourceCluster, g.name, topic)

@@ -113,7 +113,8 @@ func (m *mirror) startRebuild(ctx context.Context, t *topic) *rebuildRun {
 		verb, note = "set aside", "moving its old copy to topic "+sibling+", which is kept "+old.Deleted.until()
 	}
 	end := func(err error) {
-		if run.ended = time.Now(); err != nil {
+		run.ended = time.Now()
+		if err != nil {
 			run.err = fmt.Errorf("cannot %s topic %s: %w", verb, name, err)
 		}
 		close(run.done)

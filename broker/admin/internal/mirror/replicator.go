@@ -257,7 +257,8 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 	deliveries = slices.DeleteFunc(deliveries, func(d delivery) bool { return r.streams[d.source.partitionID] != d.stream })
 	for _, d := range deliveries {
 		d.stream.highWatermark = max(d.stream.highWatermark, d.fetched.highWatermark)
-		if d.targetEnd = d.written; d.chunk.next > d.offset {
+		d.targetEnd = d.written
+		if d.chunk.next > d.offset {
 			pending = append(pending, d)
 		}
 	}
@@ -285,7 +286,8 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 			continue
 		}
 		r.records[id.topic] += d.records
-		if d.confirmed = true; d.chunk.next > d.offset {
+		d.confirmed = true
+		if d.chunk.next > d.offset {
 			d.written = d.chunk.next
 		}
 		if r.streams[id] == d.stream {

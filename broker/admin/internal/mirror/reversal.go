@@ -180,7 +180,8 @@ func newSurvey(divergence int64) *survey {
 // add takes the old log's next batch and its counterpart, which may be nil.
 func (s *survey) add(b, counterpart batch.Batch) {
 	base, id, common := int64(b.BaseOffset()), b.ProducerID(), identical(b, counterpart)
-	if s.bytes += int64(len(b)); !common && conflicts(b, counterpart) {
+	s.bytes += int64(len(b))
+	if !common && conflicts(b, counterpart) {
 		s.divergence, s.conflict = min(s.divergence, base), true
 	} else if common && !s.conflict { // a mirror may have run on after the cutover had recorded its offset
 		s.divergence = max(s.divergence, int64(b.NextOffset()))
@@ -215,7 +216,8 @@ func (s *survey) end(id batch.ProducerID, committed, mirrored bool) {
 	case !committed:
 		txn.fate = fateAborted
 	}
-	if s.first = min(s.first, txn.first); txn.fate != "" {
+	s.first = min(s.first, txn.first)
+	if txn.fate != "" {
 		s.txns[id] = append(s.txns[id], txn)
 	}
 }

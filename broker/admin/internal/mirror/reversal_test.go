@@ -55,7 +55,8 @@ func TestReverseCompares(t *testing.T) {
 	} {
 		old, now := partitionLog{end: int64(len(strings.Fields(c.old)))}, partitionLog{end: int64(len(strings.Fields(c.now)))}
 		check, saved := prefixCheck{cutover: c.cutover}, []string{"kept"}
-		if zipLogs(c.old, c.now, check.from(old), check.add); !check.holds(old, now) {
+		zipLogs(c.old, c.now, check.from(old), check.add)
+		if !check.holds(old, now) {
 			s := newSurvey(max(c.cutover, 0))
 			zipLogs(c.old, c.now, 0, s.add)
 			s.finish()

@@ -146,7 +146,8 @@ func (r *reverser) plan(ctx context.Context) (topics []*reverseTopic, errs []err
 	if err == nil {
 		err = errors.Join(r.store.refresh(ctx), r.theirs.refresh(ctx))
 	}
-	if r.primary, r.former = source.clusterID, target.clusterID; err == nil && r.primary == r.former {
+	r.primary, r.former = source.clusterID, target.clusterID
+	if err == nil && r.primary == r.former {
 		err = errors.New("--from and --bootstrap-server name the same cluster")
 	}
 	if err != nil {
@@ -309,7 +310,8 @@ func (r *reverser) awaitTransactions(ctx context.Context, names []string) (err e
 			break
 		}
 		r.progress.note("waiting until these transactions end or time out: " + text.Abridge(open, 5, ", "))
-		if r.showNotes(); sleep.For(ctx, shortInterval) != nil {
+		r.showNotes()
+		if sleep.For(ctx, shortInterval) != nil {
 			err = context.Cause(ctx)
 		}
 	}
@@ -432,7 +434,8 @@ func (r *reverser) isPrefix(ctx context.Context, t *reverseTopic) (bool, error) 
 		check, now := prefixCheck{cutover: t.cutoverAt(i)}, t.source.logs[i]
 		old.start = check.from(old)
 		err := r.zip(ctx, r.target, old, r.source, now, func(b, counterpart batch.Batch) error {
-			if check.add(b, counterpart); check.diverged {
+			check.add(b, counterpart)
+			if check.diverged {
 				return errDiverged
 			}
 			return nil
@@ -459,7 +462,8 @@ func (r *reverser) saveLacking(ctx context.Context, t *reverseTopic, row *Revers
 	counts := map[fate]*int64{fateUnmirrored: &row.Unmirrored, fateAborted: &row.Aborted, fateHistory: &row.History}
 	var schemaIDs []string
 	add := func(record *kgo.Record, f fate) (err error) {
-		if *counts[f]++; t.name == schemasTopic && f == fateUnmirrored {
+		*counts[f]++
+		if t.name == schemasTopic && f == fateUnmirrored {
 			var schema struct{ ID int }
 			if json.Unmarshal(record.Value, &schema) == nil && schema.ID > 0 {
 				schemaIDs = append(schemaIDs, strconv.Itoa(schema.ID))
@@ -498,7 +502,8 @@ func (r *reverser) saveLacking(ctx context.Context, t *reverseTopic, row *Revers
 		if err := r.zip(ctx, r.target, old, r.source, now, func(b, counterpart batch.Batch) error {
 			records, f, err := s.lacking(b, counterpart)
 			for _, record := range records {
-				if record.Partition = old.index; err == nil {
+				record.Partition = old.index
+				if err == nil {
 					err = add(record, f)
 				}
 			}

@@ -71,7 +71,8 @@ func (s *store) read(ctx context.Context) error {
 		s.state, s.next = newState(), 0
 	}
 	s.log = &t.logs[0]
-	if s.cluster.listOffsets(ctx, []*partitionLog{s.log}); s.log.err != nil {
+	s.cluster.listOffsets(ctx, []*partitionLog{s.log})
+	if s.log.err != nil {
 		return s.log.err
 	}
 	for s.next = max(s.next, s.log.start); s.next < s.log.end; {

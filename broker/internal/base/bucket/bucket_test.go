@@ -36,7 +36,8 @@ type stalled struct {
 }
 
 func (s *stalled) Read([]byte) (int, error) {
-	if s.reading(); s.returned {
+	s.reading()
+	if s.returned {
 		panic("the body was read after Put returned")
 	}
 	return 0, nil

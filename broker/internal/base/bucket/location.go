@@ -57,7 +57,8 @@ func Parse(raw string) (Location, error) {
 			"dots and hyphens; the server goes into ?endpoint=https://HOST")
 	}
 	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
-		if l.Prefix = prefix + "/"; !fs.ValidPath(prefix) || prefix == "." {
+		l.Prefix = prefix + "/"
+		if !fs.ValidPath(prefix) || prefix == "." {
 			return Location{}, errors.New("the prefix must not have empty, . or .. elements")
 		}
 	}
@@ -84,19 +85,23 @@ func (l *Location) parseQuery(raw string) error {
 			}
 			l.Endpoint = e.String()
 		case "region":
-			if l.Region = value; !regionName.MatchString(value) {
+			l.Region = value
+			if !regionName.MatchString(value) {
 				return errors.New("region must be a name like eu-west-1")
 			}
 		case "style":
-			if l.Style = value; value != "path" && value != "virtual" {
+			l.Style = value
+			if value != "path" && value != "virtual" {
 				return errors.New("style must be path or virtual")
 			}
 		case "sse":
-			if l.SSE = value; value != "s3" && value != "kms" {
+			l.SSE = value
+			if value != "s3" && value != "kms" {
 				return errors.New("sse must be s3 or kms")
 			}
 		case "kms-key":
-			if l.KMSKey = value; !kmsKey.MatchString(value) || query.Get("sse") != "kms" {
+			l.KMSKey = value
+			if !kmsKey.MatchString(value) || query.Get("sse") != "kms" {
 				return errors.New("kms-key must be the ID, alias or ARN of a key, and needs sse=kms")
 			}
 		default:

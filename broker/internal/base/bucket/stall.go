@@ -75,7 +75,8 @@ func (u *watchedUpload) Read(p []byte) (int, error) {
 func (s watchedStore) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
 	w := watch(ctx, "get "+name)
 	body, err := s.store.Get(w.ctx, name, offset, length)
-	if w.Stop(); err != nil {
+	w.Stop()
+	if err != nil {
 		defer w.close()
 		return nil, w.explain(err)
 	}

@@ -44,7 +44,8 @@ func TestInvariants(t *testing.T) {
 			case r.IntN(5) == 0:
 				l.Add(holder, -min(n, l.Held(holder)))
 			case l.Admits(holder, n, limit):
-				if l.Add(holder, n); l.Held(holder) > limit || l.Used() > limit+(limit+3)/4 {
+				l.Add(holder, n)
+				if l.Held(holder) > limit || l.Used() > limit+(limit+3)/4 {
 					t.Fatalf("F2, seed %d: %d of %d in use, limit %d", seed, l.Held(holder), l.Used(), limit)
 				}
 			case l.Used()+n <= limit:
@@ -90,7 +91,8 @@ func TestHoldersTakeTurns(t *testing.T) {
 			t.Fatal("one holder gets exactly the limit")
 		}
 		gone, cancel := context.WithCancel(t.Context())
-		if cancel(); s.Acquire(gone, "gone") == nil {
+		cancel()
+		if s.Acquire(gone, "gone") == nil {
 			t.Error("a canceled waiter got a slot")
 		}
 		var order []string

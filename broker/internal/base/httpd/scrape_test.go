@@ -107,7 +107,8 @@ func TestScrapeLogsOnlyTheBrokersErrors(t *testing.T) {
 	logger := slog.New(slog.NewTextHandler(&log, nil))
 	_, parts := sampleMetrics()
 	gone := &goneClient{ResponseRecorder: httptest.NewRecorder()}
-	if newScraper(parts, logger).ServeHTTP(gone, httptest.NewRequest("GET", "/", nil)); gone.writes != 1 || log.Len() > 0 {
+	newScraper(parts, logger).ServeHTTP(gone, httptest.NewRequest("GET", "/", nil))
+	if gone.writes != 1 || log.Len() > 0 {
 		t.Errorf("an abandoned scrape has made %d writes, and logged %q", gone.writes, &log)
 	}
 	failing := func(yield func(*dto.MetricFamily) bool) error { return errors.Join(parts(yield), errors.New("broken")) }

@@ -257,7 +257,8 @@ func TestCertificateOrToken(t *testing.T) {
 		r.Host = c.host
 		r.Header.Set("Authorization", c.presented)
 		w := httptest.NewRecorder()
-		if h.ServeHTTP(w, r); w.Code != c.code || c.code == 401 && !strings.Contains(w.Body.String(), "or a client certificate") {
+		h.ServeHTTP(w, r)
+		if w.Code != c.code || c.code == 401 && !strings.Contains(w.Body.String(), "or a client certificate") {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}
 	}

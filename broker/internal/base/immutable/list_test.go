@@ -26,7 +26,8 @@ func TestListAgreesWithSlice(t *testing.T) {
 	var model []int
 	for range 1000 {
 		before, old := list, model
-		if model = slices.Clone(old); r.IntN(4) == 0 {
+		model = slices.Clone(old)
+		if r.IntN(4) == 0 {
 			model = make([]int, r.IntN(4)*chunkSize+r.IntN(3))
 			copy(model, old)
 		}

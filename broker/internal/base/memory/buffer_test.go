@@ -47,10 +47,12 @@ func TestShrinkTakesTheLongestIdleFirst(t *testing.T) {
 	small, large := s.Get(SmallestBuffer, true), s.Get(1<<20, true)
 	s.Put(large, 1<<30)
 	s.Put(small, 1<<30)
-	if s.Shrink(1 << 20); s.idle.Load() != SmallestBuffer {
+	s.Shrink(1 << 20)
+	if s.idle.Load() != SmallestBuffer {
 		t.Errorf("%d bytes are kept", s.idle.Load())
 	}
-	if s.Shrink(-1); s.idle.Load() != 0 {
+	s.Shrink(-1)
+	if s.idle.Load() != 0 {
 		t.Errorf("%d bytes stay resident with a negative limit", s.idle.Load())
 	}
 }
@@ -64,7 +66,8 @@ func TestEarlierLoadDoesNotStarveASize(t *testing.T) {
 	}
 	b := s.Get(SmallestBuffer, true)
 	fill(b)
-	if s.Put(b, limit); !isResident(s.Get(SmallestBuffer, true)) {
+	s.Put(b, limit)
+	if !isResident(s.Get(SmallestBuffer, true)) {
 		t.Error("the buffer lost its pages to idle ones of another size")
 	}
 }
@@ -110,7 +113,8 @@ func TestBuffersAddUp(t *testing.T) {
 				limit := rapid.Int64Range(-1, 1<<20).Draw(t, "limit")
 				s.Put(out[0].b, limit)
 				s.Shrink(limit)
-				if out = out[1:]; s.idle.Load() > max(limit, 0) {
+				out = out[1:]
+				if s.idle.Load() > max(limit, 0) {
 					t.Fatalf("%d bytes stay resident with a limit of %d", s.idle.Load(), limit)
 				}
 			},

@@ -32,7 +32,8 @@ func TestParkedLeasesGiveWay(t *testing.T) {
 			}
 			granted := make(chan error, 1)
 			go func() { granted <- lease().Resize(t.Context(), 4*unit) }()
-			if synctest.Wait(); !parkFirst {
+			synctest.Wait()
+			if !parkFirst {
 				park()
 			}
 			var gaveWay []int
@@ -44,7 +45,8 @@ func TestParkedLeasesGiveWay(t *testing.T) {
 					l.Release()
 				}
 			}
-			if synctest.Wait(); !slices.Equal(gaveWay, []int{0}) || len(granted) == 0 || <-granted != nil {
+			synctest.Wait()
+			if !slices.Equal(gaveWay, []int{0}) || len(granted) == 0 || <-granted != nil {
 				t.Errorf("parked first %t: leases %v gave way", parkFirst, gaveWay)
 			}
 		})

@@ -18,7 +18,8 @@ func (w *LimitWatcher) Observe(now Bound) {
 	if max(now.Bytes, w.reported)-min(now.Bytes, w.reported) < w.reported/16 {
 		return
 	}
-	if w.reported = now.Bytes; now.Bytes < w.divided {
+	w.reported = now.Bytes
+	if now.Bytes < w.divided {
 		w.log.Warn("the memory limit is lower than at startup, so the kernel may kill the broker; restart it to apply the limit",
 			"limit", now, "startup_bytes", w.divided)
 	} else {

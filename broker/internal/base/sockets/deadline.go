@@ -19,7 +19,8 @@ type ReadDeadline struct {
 
 // Set moves the deadline. The zero time removes it.
 func (d *ReadDeadline) Set(at time.Time) {
-	if d.want = at; d.armed.IsZero() || at.Before(d.armed) {
+	d.want = at
+	if d.armed.IsZero() || at.Before(d.armed) {
 		d.arm()
 	}
 }

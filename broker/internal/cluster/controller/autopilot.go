@@ -72,7 +72,8 @@ func (c *Controller) runAutopilotTerm(ctx context.Context, term uint64, interval
 			return
 		}
 		period := min(c.o.Policy.Autopilot().Delay/100, 10*time.Second)
-		if pause = interval; time.Since(asked) >= period {
+		pause = interval
+		if time.Since(asked) >= period {
 			disks, asked = c.askDisks(ctx, rpc.DiskQuery{}), time.Now()
 		}
 		if core.Observe(c.policy(), observe()) {
@@ -160,7 +161,8 @@ func (c *Controller) commitPlan(ctx context.Context, plan decisions.Plan, cancel
 	defer cancel()
 	var started []decisions.Move
 	_, err := c.decide(timeout, "started by the autopilot", func(r decisions.Policy, i *meta.Image) (changes []meta.Change, _ error) {
-		if started = nil; c.autopilot.lastCancelled().Equal(cancelled) {
+		started = nil
+		if c.autopilot.lastCancelled().Equal(cancelled) {
 			changes, started = plan.Commit(r, i)
 		}
 		return changes, nil

@@ -23,7 +23,8 @@ func TestAuditFollowsTheCommit(t *testing.T) {
 				keys = append(keys, pair[0].(string))
 			}
 		}}}
-		if c.audit(commit, "demoted", "broker", 3); !slices.Equal(keys, want) {
+		c.audit(commit, "demoted", "broker", 3)
+		if !slices.Equal(keys, want) {
 			t.Errorf("after %v: the audit line has %q, want %q", commit, keys, want)
 		}
 	}

@@ -54,7 +54,8 @@ func TestLinkReportsExpire(t *testing.T) {
 	if got := l.update(3, nil, now.Add(decisions.ReportLifetime+1)); !slices.Equal(got, []decisions.Link{{From: 2, To: 1}}) {
 		t.Errorf("links %v, want the newer report only", got)
 	}
-	if l.update(2, nil, now.Add(decisions.ReportLifetime+1)); l.any(now.Add(decisions.ReportLifetime + 1)) {
+	l.update(2, nil, now.Add(decisions.ReportLifetime+1))
+	if l.any(now.Add(decisions.ReportLifetime + 1)) {
 		t.Error("an empty report does not clear the link")
 	}
 }

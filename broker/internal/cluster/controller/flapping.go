@@ -31,7 +31,8 @@ func (c *Controller) failOver(ctx context.Context, reason string, f func(decisio
 	c.maintain(ctx, reason, func(r decisions.Policy, i *meta.Image) []meta.Change {
 		trace := r.Trace
 		r.Trace = func(t decisions.Transition) {
-			if trace(t); t.Old.Leader != t.New.Leader {
+			trace(t)
+			if t.Old.Leader != t.New.Leader {
 				lost[t.Old.Leader] = t
 			}
 		}

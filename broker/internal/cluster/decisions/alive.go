@@ -51,7 +51,8 @@ func (a *Alive) Observe(id int32, isController bool, now time.Time) {
 func (a *Alive) Begin(now time.Time) {
 	before, responded := a.controller, a.responded
 	maps.DeleteFunc(responded, func(id int32, _ bool) bool { return !a.Is(id, now) })
-	if *a = (Alive{Session: a.Session, responded: responded}); !before.at.IsZero() {
+	*a = (Alive{Session: a.Session, responded: responded})
+	if !before.at.IsZero() {
 		a.lastHeard = map[int32]time.Time{before.of: before.at}
 	}
 }

@@ -163,7 +163,8 @@ func (a *Autopilot) trackOutage(o Observation, s AutopilotSettings, brokers []pl
 		if o.Image.ReplicasOn(b.ID) == 0 {
 			continue
 		}
-		if holders++; b.Down {
+		holders++
+		if b.Down {
 			down++
 		}
 	}
@@ -208,7 +209,8 @@ func (a *Autopilot) trackReplicas(r Policy, o Observation, s AutopilotSettings) 
 			continue
 		}
 		a.agenda.overdue[replica] = true
-		if delete(a.filled, id); alive(id) && !o.Image.Demoted(id) { // it could not copy new replicas either
+		delete(a.filled, id)
+		if alive(id) && !o.Image.Demoted(id) { // it could not copy new replicas either
 			a.filled[id] = o.Image.Registered[id].Epoch
 		}
 	}

@@ -137,7 +137,8 @@ func (s *syncTracker) sample(o Observation, alive func(int32) bool) {
 	}
 	s.lags, s.sampled, s.trends = lags, o.Now, map[int32]direction{}
 	for id, by := range growth {
-		if s.trends[id] = forward; by < 0 {
+		s.trends[id] = forward
+		if by < 0 {
 			s.trends[id] = backward
 		}
 	}

@@ -96,7 +96,8 @@ func (d *draft) behind(n int) []int32 {
 
 // Plan returns the moves to start now. It may take seconds, so the controller must not wait for it.
 func (a *Autopilot) Plan(r Policy, o Observation) Plan {
-	if a.Observe(r, o); a.agenda.hold.State != "" {
+	a.Observe(r, o)
+	if a.agenda.hold.State != "" {
 		return Plan{}
 	}
 	a.planned, a.plannedAt, a.obstacles, a.withheld = a.fingerprint(r.brokersWith(o)), o.Now, nil, ""
@@ -121,7 +122,8 @@ func (a *Autopilot) Plan(r Policy, o Observation) Plan {
 		}
 		return Plan{}
 	}
-	if plan.Moves = a.admit(d, order); !plan.Empty() {
+	plan.Moves = a.admit(d, order)
+	if !plan.Empty() {
 		a.planned = "" // the commit may fail
 	}
 	return plan
@@ -268,7 +270,8 @@ func (a *Autopilot) balance(d *draft, goals placement.Goals) (changed []int) {
 		if behind := d.behind(n); len(minus(behind, parts[k].Replicas)) < len(behind) {
 			continue // the reassignment would wait for that replica
 		}
-		if d.parts[n] = parts[k]; d.changes(n) {
+		d.parts[n] = parts[k]
+		if d.changes(n) {
 			d.sources[n].reason, changed = a.reasonFor(parts[k], goals), append(changed, n)
 		}
 	}
@@ -305,13 +308,15 @@ func (a *Autopilot) endEpisodes(d *draft, goals placement.Goals) {
 		pinned = ", or let it move pinned topics with `streambus cluster release`"
 	}
 	for _, id := range goals.Relieve {
-		if delete(a.relieving, id); !a.full[id].IsZero() {
+		delete(a.relieving, id)
+		if !a.full[id].IsZero() {
 			a.obstacles = append(a.obstacles, fmt.Sprintf("the disk of broker %d is nearly full, but none of its replicas can move; "+
 				"add disk space or a broker, or shorten the topics' retention%s", id, pinned))
 		}
 	}
 	for _, id := range goals.Fill {
-		if delete(a.filling, id); !a.lagging {
+		delete(a.filling, id)
+		if !a.lagging {
 			a.filled[id] = d.Image.Registered[id].Epoch
 		}
 	}

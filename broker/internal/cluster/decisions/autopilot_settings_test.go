@@ -37,7 +37,8 @@ func TestMoveRate(t *testing.T) {
 	if added, old := rate(4), rate(2); added != 1000 || old != -1 {
 		t.Errorf("the added replica has the rate %d, and an old one %d", added, old)
 	}
-	if c.fence(2, 3); rate(4) != -1 {
+	c.fence(2, 3)
+	if rate(4) != -1 {
 		t.Errorf("below min ISR: %d", rate(4))
 	}
 }

@@ -115,7 +115,8 @@ func (a *Autopilot) checkProgress(o Observation, delay time.Duration) {
 		if bytes > m.bytes {
 			m.since = o.Now
 		}
-		if m.bytes, m.stuck = bytes, lasted(m.since, delay, o.Now); m.stuck {
+		m.bytes, m.stuck = bytes, lasted(m.since, delay, o.Now)
+		if m.stuck {
 			why := "reassignments are not advancing: " + m.phase
 			stuck[why] = append(stuck[why], fmt.Sprintf("%s-%d", o.Image.ByID.Get(p.Topic).Name, p.Index))
 		}

@@ -152,10 +152,12 @@ func (c *piloted) catchUp() {
 			if at.Leader == meta.NoBroker {
 				continue
 			}
-			if at.ISR = slices.Clone(at.Brokers); !moving(at) { // the demoted brokers stay out
+			at.ISR = slices.Clone(at.Brokers)
+			if !moving(at) { // the demoted brokers stay out
 				at.ISR = minus(at.ISR, minus(c.image.DemotedBrokers(), t.Replicas.At(n).ISR))
 			}
-			if at.ISR = minus(at.ISR, c.stuck); slices.Contains(at.Removing, at.Leader) {
+			at.ISR = minus(at.ISR, c.stuck)
+			if slices.Contains(at.Removing, at.Leader) {
 				at.Leader = at.Brokers[0]
 			}
 			if slices.ContainsFunc(minus(at.ISR, t.Replicas.At(n).ISR), all.alive) || moving(at) {
@@ -320,7 +322,8 @@ func TestAutopilot(t *testing.T) {
 			c.wantNoMoves(3 * testDelay)
 			c.apply(c.image.SetEmptied(nil))
 			c.run(3 * testDelay)
-			if c.wantReplicas(4, 9, 9); slices.ContainsFunc(c.started, func(m Move) bool { return m.TopicName == "t" }) {
+			c.wantReplicas(4, 9, 9)
+			if slices.ContainsFunc(c.started, func(m Move) bool { return m.TopicName == "t" }) {
 				t.Fatalf("%+v", c.started)
 			}
 		},
@@ -459,7 +462,8 @@ func TestAutopilot(t *testing.T) {
 			c.join(6, "a")
 			c.wantNoMoves(almost)
 			c.run(past)
-			if c.wantReplicas(6, 60, 60); c.image.ReplicaCounts[6].Preferred != 20 {
+			c.wantReplicas(6, 60, 60)
+			if c.image.ReplicaCounts[6].Preferred != 20 {
 				t.Fatalf("%+v", c.image.ReplicaCounts)
 			}
 			c.topic("u", 100, 1, 2, 3).topic("v", 100, 3, 4, 5)
@@ -606,7 +610,8 @@ func TestAutopilot(t *testing.T) {
 				t.Fatalf("%d moves start at once", n)
 			}
 			c.run(30 * time.Second)
-			if c.wantReplicas(5, 60, 60); RestoredBrokers(c.image) != 0 {
+			c.wantReplicas(5, 60, 60)
+			if RestoredBrokers(c.image) != 0 {
 				t.Fatal("the restore does not finish")
 			}
 		},

@@ -17,7 +17,8 @@ func TestLeadersWaitForAllPartitions(t *testing.T) {
 		at := c.image.ByID.Get(topic).Replicas.At(int(partition))
 		changes, errs, err := c.policy.Alter(c.image, at.Leader, c.image.Registered[at.Leader].Epoch,
 			[]Proposal{{Partition{topic, partition}, at.Epoch, at.PartitionEpoch, []int32{2, 3, 1}}})
-		if c.do(changes, err); errs[0] != nil {
+		c.do(changes, err)
+		if errs[0] != nil {
 			t.Fatal(errs[0])
 		}
 	}

@@ -30,10 +30,12 @@ func TestDamper(t *testing.T) {
 // TestNeeds checks when a flapping broker is unfenced despite its hold.
 func TestNeeds(t *testing.T) {
 	c := newCluster(t, 4)
-	if c.fence(3, 4); c.policy.Needs(c.image, 3) {
+	c.fence(3, 4)
+	if c.policy.Needs(c.image, 3) {
 		t.Error("broker 3 is needed although the partition has its min ISR")
 	}
-	if c.fence(2); !c.policy.Needs(c.image, 3) || c.policy.Needs(c.image, 4) {
+	c.fence(2)
+	if !c.policy.Needs(c.image, 3) || c.policy.Needs(c.image, 4) {
 		t.Error("below min ISR, broker 3 is needed, and broker 4, which has no replica, is not")
 	}
 }

@@ -184,7 +184,8 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			c := newCluster(t, 4)
-			if x.do(c); c.describe() != x.want {
+			x.do(c)
+			if c.describe() != x.want {
 				t.Errorf("%s\nwant %s", c.describe(), x.want)
 			}
 		})
@@ -203,7 +204,8 @@ func TestFewerInSync(t *testing.T) {
 		t.Error("nothing has changed")
 	}
 	c.policy.MinISR = func(*meta.Topic) int { return 1 }
-	if c.do(c.policy.Reconcile(c.image), nil); c.describe() != "leader 1, epoch 0, ISR [1], eligible []" || EffectiveMinISR(c.at(), 1) != 1 {
+	c.do(c.policy.Reconcile(c.image), nil)
+	if c.describe() != "leader 1, epoch 0, ISR [1], eligible []" || EffectiveMinISR(c.at(), 1) != 1 {
 		t.Error(c.describe())
 	}
 }
@@ -214,11 +216,13 @@ func TestUncleanIsAllowedLater(t *testing.T) {
 	c.fence(2, 3)
 	c.ready(2)
 	c.fence(1)
-	if c.do(c.reporting(2).Reconcile(c.image), nil); c.at().Leader != meta.NoBroker {
+	c.do(c.reporting(2).Reconcile(c.image), nil)
+	if c.at().Leader != meta.NoBroker {
 		t.Fatal(c.describe())
 	}
 	c.policy.Unclean = func(*meta.Topic) bool { return true }
-	if c.do(c.reporting(2).Reconcile(c.image), nil); c.at().Leader != 2 || len(c.reporting(2).Reconcile(c.image)) > 0 {
+	c.do(c.reporting(2).Reconcile(c.image), nil)
+	if c.at().Leader != 2 || len(c.reporting(2).Reconcile(c.image)) > 0 {
 		t.Error(c.describe())
 	}
 }
@@ -289,7 +293,8 @@ func TestMoves(t *testing.T) {
 	if all := c.policy.Imbalanced(c.image, 10); len(all) != 1 {
 		t.Errorf("imbalanced partitions: %v", all)
 	}
-	if c.do(c.policy.Elect(c.image, topic(), 0, false)); c.at().Leader != 4 {
+	c.do(c.policy.Elect(c.image, topic(), 0, false))
+	if c.at().Leader != 4 {
 		t.Errorf("%+v", c.at())
 	}
 }
@@ -319,7 +324,8 @@ func TestMovesElsewhere(t *testing.T) {
 			if c.at().Leader != 4 {
 				t.Fatalf("%+v", c.at())
 			}
-			if _ = c.propose(4, 5, 2, 3); len(minus([]int32{5, 2, 3}, c.at().ISR)) > 0 {
+			_ = c.propose(4, 5, 2, 3)
+			if len(minus([]int32{5, 2, 3}, c.at().ISR)) > 0 {
 				t.Errorf("%+v", c.at())
 			}
 		})
@@ -601,7 +607,8 @@ func TestResponds(t *testing.T) {
 		if !a.Is(id, now) || a.Responds(id, now) {
 			t.Errorf("broker %d after the election: session %t, responds %t", id, a.Is(id, now), a.Responds(id, now))
 		}
-		if a.Heard(id, now); !a.Responds(id, now) || a.Responds(id, now.Add(time.Minute)) {
+		a.Heard(id, now)
+		if !a.Responds(id, now) || a.Responds(id, now.Add(time.Minute)) {
 			t.Errorf("broker %d must count as responding until its session expires", id)
 		}
 	}
@@ -741,14 +748,17 @@ func TestResignLate(t *testing.T) {
 	if err := c.propose(c.at().ISR...); err != nil { // the leader got no response, and resumes
 		t.Fatal(err)
 	}
-	if c.do(c.policy.Resign(c.image, leader, epoch, []Leadership{term})); c.at().Leader != leader {
+	c.do(c.policy.Resign(c.image, leader, epoch, []Leadership{term}))
+	if c.at().Leader != leader {
 		t.Errorf("%+v: want the same leader", c.at())
 	}
-	if c.do(c.policy.LeaveISR(c.image, leader, epoch, []Leadership{term})); c.at().Leader != leader {
+	c.do(c.policy.LeaveISR(c.image, leader, epoch, []Leadership{term}))
+	if c.at().Leader != leader {
 		t.Errorf("%+v: want the same leader", c.at())
 	}
 	term.Until = 0 // older brokers omit it
-	if c.do(c.policy.Resign(c.image, leader, epoch, []Leadership{term})); c.at().Leader == leader {
+	c.do(c.policy.Resign(c.image, leader, epoch, []Leadership{term}))
+	if c.at().Leader == leader {
 		t.Errorf("%+v: want another leader", c.at())
 	}
 }
@@ -798,7 +808,8 @@ func TestHalfADecision(t *testing.T) {
 	if at := c.at(); at.Leader != meta.NoBroker {
 		t.Errorf("broker 2 was elected and is fenced: %+v", at)
 	}
-	if c.readyWithLog(2); c.at().Leader != 2 {
+	c.readyWithLog(2)
+	if c.at().Leader != 2 {
 		t.Errorf("broker 2 is back, and does not lead: %+v", c.at())
 	}
 }

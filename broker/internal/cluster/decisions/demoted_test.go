@@ -62,7 +62,8 @@ func TestDemotedBrokerPlacement(t *testing.T) {
 	}
 	c.fence(4)
 	c.do(c.policy.Unregister(c.image, 4, func(*meta.Topic) int { return 0 }))
-	if c.register(4, 1); c.image.Demoted(4) {
+	c.register(4, 1)
+	if c.image.Demoted(4) {
 		t.Error("a new broker inherits the demotion of its ID")
 	}
 }
@@ -83,15 +84,18 @@ func TestLeaderDamper(t *testing.T) {
 		if err := c.propose(1, 2, 3); err != nil {
 			t.Fatal(err)
 		}
-		if now = now.Add(hold*time.Second - 1); hold > 0 && transfers() == 1 {
+		now = now.Add(hold*time.Second - 1)
+		if hold > 0 && transfers() == 1 {
 			t.Fatalf("the broker leads again within its hold of %d s", hold)
 		}
-		if now = now.Add(10 * time.Second); transfers() != 1 {
+		now = now.Add(10 * time.Second)
+		if transfers() != 1 {
 			t.Fatalf("the broker does not lead again after its hold of %d s", hold)
 		}
 	}
 	d.Lost(b, now)
-	if c.register(1, 1); d.Holds(c.image.Registered[1], now) {
+	c.register(1, 1)
+	if d.Holds(c.image.Registered[1], now) {
 		t.Error("a restart does not clear the record")
 	}
 	if hold := d.Lost(b, now.Add(time.Hour)); hold != 0 {

@@ -97,7 +97,8 @@ func TestElectionsCompareLogs(t *testing.T) {
 
 func TestLiveISRNeedsNoSurvey(t *testing.T) {
 	c := newCluster(t, 3)
-	if c.fence(1); c.describe() != "leader 2, epoch 1, ISR [2 3], eligible []" {
+	c.fence(1)
+	if c.describe() != "leader 2, epoch 1, ISR [2 3], eligible []" {
 		t.Error(c.describe())
 	}
 }
@@ -107,7 +108,8 @@ func TestSurveyExpires(t *testing.T) {
 	c.do(c.policy.Fence(c.image, 1, 2, 3), nil)
 	r := c.surveyed(map[int32]Log{1: {End: 100}})
 	c.register(1, 9)
-	if c.do(r.Ready(c.image, 1, c.image.Registered[1].Epoch)); c.at().Leader != meta.NoBroker {
+	c.do(r.Ready(c.image, 1, c.image.Registered[1].Epoch))
+	if c.at().Leader != meta.NoBroker {
 		t.Errorf("the report of an earlier incarnation counts: %s", c.describe())
 	}
 }
@@ -136,7 +138,8 @@ func TestDepose(t *testing.T) {
 			t.Errorf("%s: the leader is not surveyed first", x.name)
 		}
 		changes, conflicts, err := c.surveyed(map[int32]Log{1: {End: 60, Committed: x.committed}}).Depose(c.image, 3, c.image.Registered[3].Epoch, all)
-		if c.do(changes, err); c.describe() != x.want || (len(conflicts) > 0) != (x.committed > 50) {
+		c.do(changes, err)
+		if c.describe() != x.want || (len(conflicts) > 0) != (x.committed > 50) {
 			t.Errorf("%s: %s with conflicts %v, want %s", x.name, c.describe(), conflicts, x.want)
 		}
 	}

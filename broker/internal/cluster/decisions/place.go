@@ -48,7 +48,8 @@ func (r Policy) candidates(i *meta.Image, factor int) []placement.Broker {
 			if b.Cordoned {
 				continue
 			}
-			if racks[b.Rack] = true; !b.Down && !b.Exhausted {
+			racks[b.Rack] = true
+			if !b.Down && !b.Exhausted {
 				live++
 			}
 		}
@@ -61,7 +62,8 @@ func (r Policy) candidates(i *meta.Image, factor int) []placement.Broker {
 			if !avoid(b.ID) || b.Cordoned || usable <= factor {
 				continue
 			}
-			if all[n].Cordoned = true; reach() == best {
+			all[n].Cordoned = true
+			if reach() == best {
 				usable--
 			} else {
 				all[n].Cordoned = false
@@ -142,7 +144,8 @@ func (r Policy) IncreaseReplicationFactors(i *meta.Image, want func(*meta.Topic)
 				continue
 			}
 			part := placement.Partition{Topic: t.Name, Before: at.Brokers, Replicas: at.Brokers}
-			if p.Grow(&part, factor); len(part.Replicas) > len(at.Brokers) {
+			p.Grow(&part, factor)
+			if len(part.Replicas) > len(at.Brokers) {
 				at.Brokers, at.Adding = part.Replicas, minus(part.Replicas, at.Brokers)
 				c.set(t, int32(n), at)
 			}

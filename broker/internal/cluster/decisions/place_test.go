@@ -37,12 +37,14 @@ func TestCordon(t *testing.T) {
 
 	c.fence(4)
 	c.do(c.policy.Unregister(c.image, 4, func(*meta.Topic) int { return 0 }))
-	if c.register(4, 1); c.image.Cordoned(4) || c.image.BrokerSettings[4]["other"] != "kept" {
+	c.register(4, 1)
+	if c.image.Cordoned(4) || c.image.BrokerSettings[4]["other"] != "kept" {
 		t.Errorf("a new broker with the ID of an unregistered one has the settings %v", c.image.BrokerSettings[4])
 	}
 	configured := registration(4, 2, 0)
 	configured.Features[meta.CordonedByConfig] = meta.Range{Max: 1}
-	if c.do(c.policy.Register(c.image, configured, false)); !c.image.Cordoned(4) {
+	c.do(c.policy.Register(c.image, configured, false))
+	if !c.image.Cordoned(4) {
 		t.Error("the static setting has no effect")
 	}
 }

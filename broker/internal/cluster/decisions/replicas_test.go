@@ -99,7 +99,8 @@ func TestNewControllerCompletesANewReassignment(t *testing.T) {
 	c := newCluster(t, 4)
 	c.report(Condition{Unreported: true}, 1)
 	c.policy.Reported.Verified = map[Leadership][]int32{{Partition: first}: {1}}
-	if c.reassign(1); len(c.at().Brokers) != 1 {
+	c.reassign(1)
+	if len(c.at().Brokers) != 1 {
 		t.Errorf("%+v", c.at())
 	}
 }

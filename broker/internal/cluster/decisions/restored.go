@@ -52,7 +52,8 @@ func ProgressOfRestore(i *meta.Image) (p RestoreProgress, ok bool) {
 	for t := range i.Topics.Values() {
 		factor := RestoredFactor(t)
 		for _, at := range t.Replicas.All() {
-			if p.Partitions++; at.Factor() < factor {
+			p.Partitions++
+			if at.Factor() < factor {
 				p.Short++
 			}
 		}

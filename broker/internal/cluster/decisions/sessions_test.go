@@ -12,7 +12,8 @@ func TestEachStartupIsAwaited(t *testing.T) {
 		t.Helper()
 		now = now.Add(after)
 		var got Survey
-		if s.Answered(&got, c.image.Registered[2], []Leadership{{Partition: first}}, nil, now); got.Awaited[2] != want {
+		s.Answered(&got, c.image.Registered[2], []Leadership{{Partition: first}}, nil, now)
+		if got.Awaited[2] != want {
 			t.Errorf("%s: awaited is %t, want %t", when, got.Awaited[2], want)
 		}
 	}

@@ -50,7 +50,8 @@ func (p *schedulingProbe) woken(now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.observe(now)
-	if p.due = now.Add(schedulingInterval); now.After(p.until) {
+	p.due = now.Add(schedulingInterval)
+	if now.After(p.until) {
 		p.due = time.Time{}
 	}
 	return !p.due.IsZero()
@@ -69,7 +70,8 @@ func (p *schedulingProbe) sample(now time.Time, busy bool) (delays timing.Snapsh
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.observe(now)
-	if running = !p.due.IsZero(); busy {
+	running = !p.due.IsZero()
+	if busy {
 		p.until = now.Add(schedulingLinger)
 	}
 	if busy && !running {

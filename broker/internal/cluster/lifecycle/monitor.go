@@ -228,7 +228,8 @@ func waitReason(links []link, self ownState) (reason string, unreachable []int32
 		if k.err == nil {
 			continue
 		}
-		if missing = append(missing, k.String()); k.broker != meta.NoBroker {
+		missing = append(missing, k.String())
+		if k.broker != meta.NoBroker {
 			unreachable = append(unreachable, k.broker)
 		}
 	}

@@ -96,7 +96,8 @@ func (d *draft) setACLs(r record) error {
 			rules = rules.With(rule)
 		}
 	}
-	if d.ACLs = nil; rules.Len() > 0 {
+	d.ACLs = nil
+	if rules.Len() > 0 {
 		d.ACLs = &ACLs{rules}
 	}
 	return nil

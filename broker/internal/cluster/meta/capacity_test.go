@@ -23,7 +23,8 @@ func TestCapacityLimits(t *testing.T) {
 		{Capacity{1<<30 - 1, 4 << 40}, 1<<30 - 1025, 157_132_949, "memory limit"},
 	} {
 		b := Broker{Features: map[string]Range{}}
-		if b.SetCapacity(c.Capacity); b.Capacity() != c.Capacity {
+		b.SetCapacity(c.Capacity)
+		if b.Capacity() != c.Capacity {
 			t.Errorf("%+v is registered as %+v", c.Capacity, b.Capacity())
 		}
 		if n, limit := c.Replicas(0); c.Segments() != c.segments || n != c.replicas || !strings.Contains(limit, c.limit) {

@@ -50,10 +50,12 @@ func (d *draft) countReplicas(brokers []int32, delta int) {
 	for n, id := range brokers {
 		own(d, &d.ReplicaCounts)
 		count := d.ReplicaCounts[id]
-		if count.Replicas += delta; n == 0 {
+		count.Replicas += delta
+		if n == 0 {
 			count.Preferred += delta
 		}
-		if d.ReplicaCounts[id] = count; count.Replicas == 0 {
+		d.ReplicaCounts[id] = count
+		if count.Replicas == 0 {
 			delete(d.ReplicaCounts, id)
 		}
 	}

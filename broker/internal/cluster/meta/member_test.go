@@ -104,7 +104,8 @@ func TestMemberRestarts(t *testing.T) {
 	s, q = start(t, j, 7, true, noSend)
 	defer q.Close()
 	after := s.Image()
-	if after.index = before.index; diffImages(before, after) != "" { // a new term adds an entry too
+	after.index = before.index
+	if diffImages(before, after) != "" { // a new term adds an entry too
 		t.Errorf("(-before +after)\n%s", diffImages(before, after))
 	}
 	if b := after.Registered[1]; b.Epoch == 0 || b.Endpoint("INTERNAL").Port != 9093 || b.Endpoint("X") != nil {

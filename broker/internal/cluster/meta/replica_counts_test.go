@@ -34,7 +34,8 @@ func TestReplicaCountsFollowTopics(t *testing.T) {
 				for _, at := range topic.Replicas.All() {
 					for rank, id := range at.Brokers {
 						count := want[id]
-						if count.Replicas++; rank == 0 {
+						count.Replicas++
+						if rank == 0 {
 							count.Preferred++
 						}
 						want[id] = count

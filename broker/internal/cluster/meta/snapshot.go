@@ -201,7 +201,8 @@ func (p *replay) batch(b batch.Batch) error {
 				err = p.image.apply(rec)
 			}
 		}
-		if n++; err != nil {
+		n++
+		if err != nil {
 			failed = fmt.Errorf("offset %d: %w", r.Offset, err)
 		}
 		return err == nil

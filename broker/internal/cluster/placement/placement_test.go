@@ -82,7 +82,8 @@ func (c cluster) checkPlan(t *rapid.T, p *Planner, parts []Partition, factor fun
 				continue
 			}
 			replicas[id]++
-			if incoming[id] += part.Bytes; c.brokers[id].Cordoned || c.brokers[id].Down {
+			incoming[id] += part.Bytes
+			if c.brokers[id].Cordoned || c.brokers[id].Down {
 				t.Fatalf("P2: %+v moves to %+v", part, c.brokers[id])
 			}
 		}
@@ -125,7 +126,8 @@ func TestBalanceKeepsTheRules(t *testing.T) {
 					}
 				}
 			}
-			if c.parts = parts; len(moves(parts)) == 0 {
+			c.parts = parts
+			if len(moves(parts)) == 0 {
 				return
 			} else if round == 20 {
 				t.Fatalf("still moves %+v", moves(parts))
@@ -162,7 +164,8 @@ func TestBalanceEvensOutAHealthyCluster(t *testing.T) {
 			}
 		}
 		p, parts = cluster{c.brokers, parts}.plan()
-		if p.Balance(parts); len(moves(parts)) > 0 {
+		p.Balance(parts)
+		if len(moves(parts)) > 0 {
 			t.Fatalf("a second run moves %+v", moves(parts))
 		}
 	})
@@ -187,7 +190,8 @@ func TestResizeKeepsTheRules(t *testing.T) {
 			if errors.Is(err, ErrFactor) != (len(possible) < size) {
 				t.Fatalf("P1: %+v with %d possible brokers: %v", part, len(possible), err)
 			}
-			if want[fmt.Sprint(part.Topic, part.Index)] = len(part.Before); err != nil {
+			want[fmt.Sprint(part.Topic, part.Index)] = len(part.Before)
+			if err != nil {
 				continue
 			}
 			want[fmt.Sprint(part.Topic, part.Index)] = size
@@ -292,11 +296,13 @@ func TestGrowSpreadsLeaders(t *testing.T) {
 	var leaders []int32
 	for n := range 3 {
 		p.Grow(&parts[n], 5)
-		if leaders = append(leaders, parts[n].Replicas[0]); len(parts[n].Replicas) != 3 {
+		leaders = append(leaders, parts[n].Replicas[0])
+		if len(parts[n].Replicas) != 3 {
 			t.Errorf("%+v", parts[n])
 		}
 	}
-	if slices.Sort(leaders); !slices.Equal(leaders, []int32{1, 2, 3}) {
+	slices.Sort(leaders)
+	if !slices.Equal(leaders, []int32{1, 2, 3}) {
 		t.Errorf("led by %v", leaders)
 	}
 }
@@ -379,7 +385,8 @@ func TestRestartDoesNotRaiseTheShare(t *testing.T) {
 			parts = append(parts, Partition{Topic: "t", Index: int32(n), Bytes: gib, Before: []int32{id}, Replicas: []int32{id}})
 			p.Add(parts[n])
 		}
-		if p.Pursue(parts, Goals{Relieve: []int32{1}}); parts[0].Replicas[0] != 1 {
+		p.Pursue(parts, Goals{Relieve: []int32{1}})
+		if parts[0].Replicas[0] != 1 {
 			t.Errorf("broker 3 is down: %t; the replica moves to broker %d", down, parts[0].Replicas[0])
 		}
 	}

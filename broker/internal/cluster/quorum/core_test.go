@@ -244,7 +244,8 @@ func TestMembersWhileVotersChange(t *testing.T) {
 				voters = append(voters, m.Member)
 			}
 		}
-		if slices.Sort(voters); len(voters) != 3 {
+		slices.Sort(voters)
+		if len(voters) != 3 {
 			t.Fatalf("%v vote", voters)
 		}
 		both = both || len(c.store.members.GetVotersOutgoing()) > 0

@@ -107,7 +107,8 @@ func (p *Pool) get(to Target) *Conn {
 	defer p.mu.Unlock()
 	for conns := p.idle[to]; len(conns) > 0; conns = p.idle[to] {
 		conn := conns[len(conns)-1]
-		if p.idle[to] = conns[:len(conns)-1]; !conn.closed.Load() {
+		p.idle[to] = conns[:len(conns)-1]
+		if !conn.closed.Load() {
 			return conn
 		}
 	}

@@ -87,7 +87,8 @@ func (s *Stream) run() {
 			}
 			connected := time.Now()
 			s.serve(conn, first)
-			if first = nil; time.Since(connected) < reconnectBackoff { // the peer rejects this broker, or is at its limit
+			first = nil
+			if time.Since(connected) < reconnectBackoff { // the peer rejects this broker, or is at its limit
 				break
 			}
 			probes = exitProbes
@@ -129,7 +130,8 @@ func (s *Stream) serve(conn *Conn, first *wire.PeerRequest) {
 	var bulkUntil time.Time
 	for {
 		m := first
-		if first = nil; m == nil {
+		first = nil
+		if m == nil {
 			select {
 			case m = <-s.out:
 			case <-ended:

@@ -55,7 +55,8 @@ func TestStreamClosesAtOnce(t *testing.T) {
 		began := time.Now()
 		l.wg.Go(func() { l.serve(newConn(here, "broker-1"), &wire.PeerRequest{Call: 1}) })
 		synctest.Wait()
-		if l.Close(); time.Since(began) > 0 {
+		l.Close()
+		if time.Since(began) > 0 {
 			t.Errorf("it took %v", time.Since(began))
 		}
 	})

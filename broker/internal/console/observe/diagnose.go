@@ -79,7 +79,8 @@ func (g *Group) worst(is func(PartitionLag) bool) (worst *PartitionLag, n int) {
 		if !is(p) {
 			continue
 		}
-		if n++; worst == nil || cmp.Or(cmp.Compare(p.Behind, worst.Behind), cmp.Compare(p.Lag(), worst.Lag())) > 0 {
+		n++
+		if worst == nil || cmp.Or(cmp.Compare(p.Behind, worst.Behind), cmp.Compare(p.Lag(), worst.Lag())) > 0 {
 			worst = &g.Partitions[i]
 		}
 	}
@@ -170,7 +171,8 @@ func rebalancing(g *Group) *Diagnosis {
 		if r.Age > stormWindow {
 			continue
 		}
-		if total++; previous-r.Age >= stormGap {
+		total++
+		if previous-r.Age >= stormGap {
 			events, previous = events+1, r.Age
 		}
 	}

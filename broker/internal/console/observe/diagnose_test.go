@@ -156,7 +156,8 @@ func TestTotals(t *testing.T) {
 		{[]PartitionLag{at(-1, 10, 0, true)}, Unknown, Unknown, false},
 	} {
 		g := Group{GroupReport: GroupReport{Members: make([]Member, 1)}, Partitions: c.partitions}
-		if g.total(); g.Lag != c.lag || g.Behind != c.behind || g.Partial != c.partial {
+		g.total()
+		if g.Lag != c.lag || g.Behind != c.behind || g.Partial != c.partial {
 			t.Errorf("case %d: lag %d, behind %v, partial %t", i, g.Lag, g.Behind, g.Partial)
 		}
 	}

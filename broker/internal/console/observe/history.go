@@ -141,7 +141,8 @@ func (h *History) addGroups(s Sample, before int) {
 			g = &groupHistory{lag: track{first: before, next: before}}
 			h.groups[groupTopic{in.Group, in.Topic}] = g
 		}
-		if g.seen = h.n; !in.Known {
+		g.seen = h.n
+		if !in.Known {
 			g.lag.set(&h.pool, h.n, Unknown)
 			g.recent = g.recent[:0]
 			continue
@@ -271,7 +272,8 @@ func (h *History) FillGroup(g *GroupReport, w Window) {
 		g.Out += float64(to.committed-from.committed) / d.Seconds()
 		period = min(period, d)
 	}
-	if g.Period = period; last == "" || period == 0 {
+	g.Period = period
+	if last == "" || period == 0 {
 		g.In, g.Out, g.Period = 0, 0, 0
 	}
 }

@@ -60,7 +60,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	if got := h.Traffic(last, nil).Topics[last.Topics[0]].BytesIn.Last(); h.pool.used != 1 || got != 2 {
 		t.Errorf("%d series, and a rate of %v", h.pool.used, got)
 	}
-	if h.Add(Sample{Time: tick(4 + maxSamples)}); h.pool.used != 0 || len(h.topics) != 0 {
+	h.Add(Sample{Time: tick(4 + maxSamples)})
+	if h.pool.used != 0 || len(h.topics) != 0 {
 		t.Errorf("deleted topics keep %d series and %d entries", h.pool.used, len(h.topics))
 	}
 }
@@ -131,7 +132,8 @@ func TestRefusals(t *testing.T) {
 	add(0, "repeated")
 	add(time.Second, "repeated")
 	for i := range maxRefusals {
-		if add(time.Second, fmt.Sprint(i, strings.Repeat("n", 1<<10))); i == 0 {
+		add(time.Second, fmt.Sprint(i, strings.Repeat("n", 1<<10)))
+		if i == 0 {
 			add(time.Minute, "repeated")
 		}
 	}

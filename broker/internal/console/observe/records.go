@@ -110,7 +110,8 @@ func (s *Step) summarize(results []*search.Result, cursor *search.Cursor) {
 	if len(times) == 0 || len(times) != len(cursor.Pending()) {
 		return
 	}
-	if s.Reached = time.UnixMilli(slices.Min(times)); cursor.Backward {
+	s.Reached = time.UnixMilli(slices.Min(times))
+	if cursor.Backward {
 		s.Reached = time.UnixMilli(slices.Max(times))
 	}
 }

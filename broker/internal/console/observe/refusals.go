@@ -54,7 +54,8 @@ func (s *Refusals) Add(now time.Time, r Refusal, class string, explain func() (r
 	}
 	s.order.MoveToFront(element)
 	e := element.Value.(*refusalEntry)
-	if e.Count, e.Last = e.Count+1, now; now.Sub(e.explained) >= explainEvery {
+	e.Count, e.Last = e.Count+1, now
+	if now.Sub(e.explained) >= explainEvery {
 		reason, fix := explain()
 		e.Reason, e.Fix, e.explained = clip(reason, maxReasonBytes), clip(fix, maxReasonBytes), now
 	}

@@ -61,7 +61,8 @@ func (r *Rates) add(o Rates) {
 // shape returns the number of points, and of samples in each.
 func (w Window) shape() (points, each int) {
 	samples := min(max(int(w.Length/Interval), 1), maxSamples)
-	if each = 1; w.Points > 0 {
+	each = 1
+	if w.Points > 0 {
 		each = (samples-1)/min(w.Points, samples) + 1
 	}
 	return samples / each, each
@@ -98,7 +99,8 @@ func (t *track) set(pool *trackPool, n int, v float32) {
 	for i := max(t.next, n-maxSamples); i < n && t.samples != nil; i++ {
 		t.samples[i%maxSamples] = v
 	}
-	if t.next = n; v != 0 {
+	t.next = n
+	if v != 0 {
 		t.nonzero = n - 1
 	} else if n-t.nonzero > maxSamples {
 		t.free(pool)

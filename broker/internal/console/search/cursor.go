@@ -58,7 +58,8 @@ func (c *Cursor) Progress() (searched, remaining int64, known bool) {
 	known = true
 	for _, p := range c.Parts {
 		r, ok := c.Covered(p)
-		if known = known && ok; ok {
+		known = known && ok
+		if ok {
 			searched, remaining = searched+max(r.To-r.From, 0), remaining+max(p.To-p.From, 0)
 		}
 		if !p.Done() {
@@ -133,7 +134,8 @@ func (c *Cursor) Advance(results []*Result, n int) []Record {
 		}
 		p := c.position(part.Rest.Partition)
 		if p.Origin < 0 {
-			if p.Origin = part.Began.From; c.Backward {
+			p.Origin = part.Began.From
+			if c.Backward {
 				p.Origin, p.Deferred = part.Began.To, p.To == AtTime && !part.AtEnd
 			}
 		}

@@ -21,7 +21,8 @@ func FirstRecord(log Log, from, end batch.Offset, buffer *[]byte) (_ batch.Offse
 		}
 		next, aborted := span.Next(), span.Aborted()
 		*buffer, err = span.AppendTo((*buffer)[:0])
-		if span.Release(); err != nil {
+		span.Release()
+		if err != nil {
 			return from, 0, err
 		}
 		for rest := *buffer; len(rest) > 0; {

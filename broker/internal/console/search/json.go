@@ -114,7 +114,8 @@ func skipValue(b []byte, at int) int {
 	for depth := 0; at < len(b); {
 		switch c := b[at]; {
 		case c == '"':
-			if at = skipString(b, at); depth == 0 {
+			at = skipString(b, at)
+			if depth == 0 {
 				return at
 			}
 			continue
@@ -123,7 +124,8 @@ func skipValue(b []byte, at int) int {
 		case depth == 0 && (c == ',' || c == '}' || c == ']' || c <= ' '):
 			return at
 		case c == '}' || c == ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return at + 1
 			}
 		}
@@ -193,7 +195,8 @@ func parseDecimal(b []byte) (d decimal, ok bool) {
 	}
 	significant := bytes.TrimLeft(d.tail, "0")
 	d.exponent -= len(d.tail) - len(significant)
-	if d.head, d.tail = nil, significant; len(significant) == 0 {
+	d.head, d.tail = nil, significant
+	if len(significant) == 0 {
 		return decimal{}, true
 	}
 	return d, true

@@ -236,7 +236,8 @@ func (p *parser) field(equals string) (term, error) {
 		if op == "" || spaced && !p.skipSpaced(op) || !spaced && !p.skip(op) {
 			continue
 		}
-		if t.op = op; op == "==" || op == equals {
+		t.op = op
+		if op == "==" || op == equals {
 			t.op = "="
 		}
 		value, quoted, err := p.word("")

@@ -136,7 +136,8 @@ func FuzzQuery(f *testing.F) {
 			q.Match(value, value[:min(len(value), 4096)], traceHeaders, nil)
 			q.Describe()
 		}
-		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc > 64<<20 {
 			t.Errorf("%q allocates %d bytes", text, after.TotalAlloc-before.TotalAlloc)
 		}
 	})
@@ -171,7 +172,8 @@ func FuzzLookup(f *testing.F) {
 		var want json.RawMessage
 		for d.More() && want == nil {
 			key, _ := d.Token()
-			if _ = d.Decode(&want); key != name {
+			_ = d.Decode(&want)
+			if key != name {
 				want = nil
 			}
 		}

@@ -106,7 +106,8 @@ func (s *Scanner) Scan(ctx context.Context, req Request) (_ *Result, err error) 
 		if len(p.Records) > had {
 			best = merge(parts, req.Matches, req.Backward, false)
 		}
-		if s.checkLimits(); s.expired {
+		s.checkLimits()
+		if s.expired {
 			break
 		}
 		s.yield()
@@ -127,7 +128,8 @@ func (s *Scanner) resolve(p *partScan) (err error) {
 		return err
 	}
 	start, stable, high := p.log.Bounds()
-	if p.end = stable; s.req.Uncommitted {
+	p.end = stable
+	if s.req.Uncommitted {
 		p.end = high
 	}
 	r := p.Rest
@@ -392,7 +394,8 @@ func (s *Scanner) view(p *partScan, b batch.Batch) (more bool, err error) {
 			return int64(r.Offset) < p.Rest.To
 		}
 		if len(s.views) == maxViews {
-			if more = true; !s.req.Backward {
+			more = true
+			if !s.req.Backward {
 				return false
 			}
 			s.views = s.views[:copy(s.views, s.views[maxViews/2:])]

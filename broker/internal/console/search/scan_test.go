@@ -28,7 +28,8 @@ type testLog struct {
 }
 
 func openLogs(t testing.TB, o engine.Options, n int, segmentBytes int64) (logs []*testLog) {
-	if o.Logger = slog.New(slog.DiscardHandler); o.Dir == "" {
+	o.Logger = slog.New(slog.DiscardHandler)
+	if o.Dir == "" {
 		o.Dir, o.FS, o.CommitFileBytes = "/data", disk.NewMem(), 1<<20
 	}
 	e, err := engine.Open(context.Background(), o)
@@ -104,7 +105,8 @@ func (s *testSpan) Aborted() []engine.AbortedTxn { return s.aborted }
 func step(t testing.TB, s Scanner, req Request, c *Cursor, split bool) []Record {
 	var results []*Result
 	size := len(c.Parts)
-	if req.Backward = c.Backward; split {
+	req.Backward = c.Backward
+	if split {
 		size = 1
 	}
 	for req.Ranges = range slices.Chunk(c.Pending(), size) {
@@ -160,7 +162,8 @@ func fillRandomly(rng *rand.Rand, l *testLog) (all []*written) {
 			w := &written{offset: int64(l.next) + int64(j), open: b.Transactional,
 				value: fmt.Sprintf(`{"n":%d,"pad":"%s"}`, rng.IntN(10), strings.Repeat("x", rng.IntN(1<<rng.IntN(15))))}
 			b.Add(at, nil, []byte(w.value))
-			if all, sequences[id] = append(all, w), sequences[id]+1; b.Transactional {
+			all, sequences[id] = append(all, w), sequences[id]+1
+			if b.Transactional {
 				open[id] = append(open[id], w)
 			}
 		}
@@ -457,7 +460,8 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	c = NewCursor([]int32{0}, 0, End, false)
 	s.Reserve = func(int) bool { return false }
-	if step(t, s, Request{}, c, false); len(c.Pending()) != 1 {
+	step(t, s, Request{}, c, false)
+	if len(c.Pending()) != 1 {
 		t.Error("a step without any memory has covered the log")
 	}
 }

@@ -71,7 +71,8 @@ func serveAsset(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "private, max-age=31536000, immutable")
 	}
 	body := a.body
-	if w.Header().Add("Vary", "Accept-Encoding"); acceptsGzip(r.Header.Get("Accept-Encoding")) {
+	w.Header().Add("Vary", "Accept-Encoding")
+	if acceptsGzip(r.Header.Get("Accept-Encoding")) {
 		w.Header().Set("Content-Encoding", "gzip")
 		body = a.gzipped
 	}

@@ -26,7 +26,8 @@ func (r *request) bucket() *bucketSummary {
 	ctx, cancel := context.WithTimeout(r.ctx, bucketTimeout)
 	defer cancel()
 	b, err := r.admin.Bucket(ctx)
-	if r.warn(err); err != nil {
+	r.warn(err)
+	if err != nil {
 		return nil
 	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

@@ -106,8 +106,11 @@ func refusedPage(r *request) (any, error) {
 		if row == nil {
 			row = &refusalRow{Refusal: x}
 			rows, seen[identity(x)] = append(rows, row), row
-		} else if row.Count += x.Count; x.First.Before(row.First) {
-			row.First = x.First
+		} else {
+			row.Count += x.Count
+			if x.First.Before(row.First) {
+				row.First = x.First
+			}
 		}
 		if at, found := slices.BinarySearch(row.Brokers, x.Broker); !found {
 			row.Brokers = slices.Insert(row.Brokers, at, x.Broker)

@@ -44,7 +44,8 @@ func exportRecords(r *request) (any, error) {
 		if s.cursor.Undecoded {
 			note(undecodedNotice)
 		}
-		if file.name = r.PathValue("topic") + "." + format; !complete {
+		file.name = r.PathValue("topic") + "." + format
+		if !complete {
 			file.name = fmt.Sprintf("%s-first-%d.%s", r.PathValue("topic"), n, format)
 			note(fmt.Sprintf("This export is incomplete: it stopped after %s, at its limit of %s records, %s or %s. "+
 				"The command under Query syntax has no limit.", plural(n, "record"), formatCount(maxExportRecords),
@@ -73,7 +74,8 @@ func (r *request) export(s recordSearch, write func(*content.Record) (room bool)
 			if err != nil {
 				return n, false, err
 			}
-			if n++; !write(whole) || n == maxExportRecords || time.Now().After(deadline) {
+			n++
+			if !write(whole) || n == maxExportRecords || time.Now().After(deadline) {
 				return n, i == len(step.Records)-1 && len(s.cursor.Pending()) == 0, nil
 			}
 		}

@@ -112,7 +112,8 @@ func aclCommand(subcommand string, v values) string {
 	} else {
 		c.flag("--operation", v["operation"])
 	}
-	if c.resource(v["resource"], v["name"]); aclOf(v).Pattern == "prefixed" {
+	c.resource(v["resource"], v["name"])
+	if aclOf(v).Pattern == "prefixed" {
 		c.on("--prefixed")
 	}
 	return c.flag("--host", v["host"]).String()

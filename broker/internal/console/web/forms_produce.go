@@ -189,7 +189,8 @@ func (d *draft) command(v values) string {
 		c.flag("--key-encoding", key.encoding)
 	}
 	if value := d.value; !value.null && value.encoding == withSchema {
-		if c.on("--encode").flag("--message", value.message); value.named {
+		c.on("--encode").flag("--message", value.message)
+		if value.named {
 			c.flag("--subject", value.subject)
 		}
 		if value.version != registry.Latest {

@@ -66,7 +66,8 @@ func groupPage(r *request) (any, error) {
 	}
 	rows := make([]groupPartition, len(g.Partitions))
 	for i, p := range g.Partitions {
-		if rows[i].PartitionLag = p; p.Lag() < 0 && !p.Waiting() {
+		rows[i].PartitionLag = p
+		if p.Lag() < 0 && !p.Waiting() {
 			rows[i].Behind = observe.Unknown
 		}
 		if p.Owner >= 0 {

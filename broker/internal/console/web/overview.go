@@ -48,7 +48,8 @@ func (r *request) brokers() (o cluster, err error) {
 				row.Used = 100 - row.Dir.Usable*100/row.Dir.Total
 			}
 		}
-		if o.Nodes = append(o.Nodes, row); n.State == "here" {
+		o.Nodes = append(o.Nodes, row)
+		if n.State == "here" {
 			o.Online++
 		}
 	}
@@ -149,7 +150,8 @@ func (o *overview) addTraffic(t observe.Traffic) {
 		}
 		label, x := fmt.Sprint("Broker ", n.ID), report.Resources
 		latency, disk = append(latency, line{label, samples(x.ProduceP99)}), append(disk, line{label, samples(x.DiskUsed)})
-		if n.Connections = x.Connections; x.DiskFullIn > 0 && (o.FullIn == 0 || x.DiskFullIn < o.FullIn) {
+		n.Connections = x.Connections
+		if x.DiskFullIn > 0 && (o.FullIn == 0 || x.DiskFullIn < o.FullIn) {
 			o.FullIn = x.DiskFullIn
 		}
 	}

@@ -49,7 +49,8 @@ func (q *queueNotices) findLetters(r *request, group string) {
 		return
 	}
 	settings, err := r.admin.Settings(r.optional, admin.Resource{Group: group}, true, "errors.deadletterqueue.topic.name")
-	if r.warnOptional(err); len(settings) == 0 || settings[0].Value == "" {
+	r.warnOptional(err)
+	if len(settings) == 0 || settings[0].Value == "" {
 		return
 	}
 	q.DeadLetterTopic = settings[0].Value

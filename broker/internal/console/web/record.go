@@ -93,7 +93,8 @@ func recordPage(r *request) (any, error) {
 	for _, h := range record.Headers {
 		d.Headers = append(d.Headers, [2]display{displayOf(search.Field{Data: h.Name, Size: len(h.Name)}), displayOf(h.Value)})
 	}
-	if d.Copy = r.copyAction(d.Topic, record); r.Param("step") != "" {
+	d.Copy = r.copyAction(d.Topic, record)
+	if r.Param("step") != "" {
 		return fragment{"record", d}, nil
 	}
 	return d, nil

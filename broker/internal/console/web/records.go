@@ -64,7 +64,8 @@ func recordsPage(r *request) (any, error) {
 // search runs the step that the request names.
 func (l *recordList) search(r *request) (err error) {
 	s, err := r.newSearch()
-	if l.Partitions = s.partitions; err != nil {
+	l.Partitions = s.partitions
+	if err != nil {
 		return err
 	}
 	req := s.request
@@ -76,7 +77,8 @@ func (l *recordList) search(r *request) (err error) {
 		found, _ := strconv.ParseUint(r.Param("found"), 10, 31) // anything else counts from zero
 		l.Found = int(found)
 	}
-	if req.Matches = pageRecords - l.Found%pageRecords; l.Cursor.Following {
+	req.Matches = pageRecords - l.Found%pageRecords
+	if l.Cursor.Following {
 		req.Matches = pageRecords
 	}
 	if l.Cursor.Following && r.Param("partition") == "" {
@@ -112,7 +114,8 @@ func (r *request) ExportURL(format string) string {
 // summarize describes the range that the search has covered.
 func (l *recordList) summarize() {
 	searched, remaining, known := l.Cursor.Progress()
-	if l.Searched, l.Total = searched, searched+remaining; !known {
+	l.Searched, l.Total = searched, searched+remaining
+	if !known {
 		l.Total = observe.Unknown
 	}
 	for _, p := range l.Cursor.Parts[:min(len(l.Cursor.Parts), pageRows)] {
@@ -139,7 +142,8 @@ func (l *recordList) link(r *request, full bool) error {
 	if !l.Cursor.Following && len(l.Cursor.Pending()) > 0 {
 		l.Next, l.Automatic = next(l.Cursor, l.Found), !full
 	}
-	if l.Wait = l.Throttle; l.Stalled {
+	l.Wait = l.Throttle
+	if l.Stalled {
 		l.Wait = max(l.Wait, time.Second)
 	}
 	if max(len(l.Next), len(l.Follow)) > maxCursorBytes {

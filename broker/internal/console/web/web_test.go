@@ -137,7 +137,8 @@ func TestCommandsAreDocumented(t *testing.T) {
 			}
 		}
 		for _, x := range f.fields {
-			if v[x.Name] = "X"; x.Options != nil {
+			v[x.Name] = "X"
+			if x.Options != nil {
 				v[x.Name] = x.Options[0]
 			}
 		}
@@ -189,7 +190,8 @@ func TestTooManyRequests(t *testing.T) {
 	wg.Go(func() { // another user still gets a slot
 		admin := httpd.WithCaller(t.Context(), httpd.Caller{Principal: "User:admin", Mechanism: "PLAIN"})
 		w := httptest.NewRecorder()
-		if h.ServeHTTP(w, httptest.NewRequestWithContext(admin, "GET", "/console/", nil)); w.Code != http.StatusSeeOther {
+		h.ServeHTTP(w, httptest.NewRequestWithContext(admin, "GET", "/console/", nil))
+		if w.Code != http.StatusSeeOther {
 			t.Errorf("another user: %d", w.Code)
 			entered <- struct{}{}
 		}

@@ -224,7 +224,8 @@ func (d *Directory[C]) publish(t *instance[C]) {
 	for {
 		d.mu.Lock()
 		callbacks := t.onLoad
-		if t.onLoad = nil; len(callbacks) == 0 {
+		t.onLoad = nil
+		if len(callbacks) == 0 {
 			close(t.ready)
 			d.mu.Unlock()
 			return

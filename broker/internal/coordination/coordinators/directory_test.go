@@ -148,7 +148,8 @@ func TestEachReachesLoadingCoordinators(t *testing.T) {
 	if calls.Load() != 1 {
 		t.Error("the coordinator was published before the callback ran")
 	}
-	if d.Each(callback); calls.Load() != 2 {
+	d.Each(callback)
+	if calls.Load() != 2 {
 		t.Error("the callback did not run for a loaded coordinator")
 	}
 }
@@ -213,7 +214,8 @@ func testLoadBelowMinISR(t *testing.T) {
 	if batches := <-loaded[true]; batches != 1 {
 		t.Errorf("the coordinator read %d batches, want 1", batches)
 	}
-	if synctest.Wait(); len(loaded[false]) > 0 {
+	synctest.Wait()
+	if len(loaded[false]) > 0 {
 		t.Error("violation of O2: a coordinator that must not see uncommitted records has loaded")
 	}
 	for _, d := range all {

@@ -44,7 +44,8 @@ func TestBudget(t *testing.T) {
 	if r := wait(t, c.Join("g0", "app", anyJoin(""))); !errors.Is(r.Err, ErrMemberIDRequired) {
 		t.Errorf("a group that has offsets: %v", r.Err)
 	}
-	if c.Close(); budget.Used() != 0 {
+	c.Close()
+	if budget.Used() != 0 {
 		t.Errorf("%d bytes after Close", budget.Used())
 	}
 	c = startOn(t, Limits{Budget: budget}, log)
@@ -90,7 +91,8 @@ func TestMemberBudget(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		used := budget.Used()
-		if c.Close(); budget.Used() != 0 {
+		c.Close()
+		if budget.Used() != 0 {
 			t.Errorf("%s: %d bytes after Close", name, budget.Used())
 		}
 		c = startOn(t, Limits{Budget: budget}, log)
@@ -167,7 +169,8 @@ func TestGroupBeyondTheMemberBudgetRebalances(t *testing.T) {
 		t.Fatal(err)
 	}
 	rebalance(c, "", 25_100) // the consumer has restarted
-	if c.Close(); budget.Used() != 0 {
+	c.Close()
+	if budget.Used() != 0 {
 		t.Errorf("%d bytes after Close", budget.Used())
 	}
 }
@@ -221,7 +224,8 @@ func TestOneUserCannotTakeAllGroups(t *testing.T) {
 		if err := create(c, "shop", "shop"); err != nil {
 			t.Errorf("%s: another user: %v", name, err)
 		}
-		if c.Close(); budget.Used() != 0 {
+		c.Close()
+		if budget.Used() != 0 {
 			t.Errorf("%s: %d bytes after Close", name, budget.Used())
 		}
 	}

@@ -147,7 +147,8 @@ func TestRestartPreservesState(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if epochs[id+m] = max(r.Epoch, 0); r.Err != nil {
+				epochs[id+m] = max(r.Epoch, 0)
+				if r.Err != nil {
 					epochs[id+m] = 0
 				}
 			},

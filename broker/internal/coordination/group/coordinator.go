@@ -240,7 +240,8 @@ func (c *Coordinator) restore() {
 			continue
 		}
 		e := newEntry(g)
-		if c.groups.add(e); g.share != nil {
+		c.groups.add(e)
+		if g.share != nil {
 			c.groups.shares.Store(e, nil)
 		}
 		e.mu.Lock()

@@ -215,7 +215,8 @@ func TestConcurrentClients(t *testing.T) {
 				j := anyJoin(id)
 				j.SessionTimeout, j.RebalanceTimeout = 50*time.Millisecond, 20*time.Millisecond
 				a := wait(t, c.Join("g", "m", j))
-				if id = a.Member; a.Err != nil {
+				id = a.Member
+				if a.Err != nil {
 					if errors.Is(a.Err, ErrUnknownMember) {
 						id = ""
 					}

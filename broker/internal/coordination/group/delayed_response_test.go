@@ -37,14 +37,17 @@ func TestDeliveryStopsTimer(t *testing.T) {
 	var errs []error
 	a := &delayedResponse{respond: func(err error) { errs = append(errs, err) }}
 	a.startTimer(time.Hour)
-	if a.deliver(nil); a.timer.Stop() {
+	a.deliver(nil)
+	if a.timer.Stop() {
 		t.Error("the timer is still running")
 	}
 	late := a.timer
-	if a.startTimer(time.Hour); a.timer != late {
+	a.startTimer(time.Hour)
+	if a.timer != late {
 		t.Error("a new timer was started")
 	}
-	if a.deliver(ErrCommitTimeout); len(errs) != 1 || errs[0] != nil {
+	a.deliver(ErrCommitTimeout)
+	if len(errs) != 1 || errs[0] != nil {
 		t.Errorf("delivered: %v", errs)
 	}
 }

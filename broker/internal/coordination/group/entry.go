@@ -110,7 +110,8 @@ func (e *entry) save(o *Offsets, kvs []keyValue, respond func(err error)) {
 	}
 	kvs = merge(e.unsaved, kvs)
 	if len(kvs) == 0 {
-		if t.Done(nil); !e.responses.empty() {
+		t.Done(nil)
+		if !e.responses.empty() {
 			a.startTimer(e.group.limits.CommitTimeout)
 		}
 		return

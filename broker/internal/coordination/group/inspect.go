@@ -133,7 +133,8 @@ func (a *Admin) Positions(yield func(id string, offsets []TimedOffset) bool) {
 				offsets = shareOffsets(e.group.share, a.offsets.topics())
 			}
 			id := e.group.id
-			if e.mu.Unlock(); !yield(id, offsets) {
+			e.mu.Unlock()
+			if !yield(id, offsets) {
 				return
 			}
 		}

@@ -84,7 +84,8 @@ func (l *loader) load(b batch.Batch) error {
 
 func (l *loader) record(b batch.Batch, r batch.Record) error {
 	if latest := l.shareStates[string(r.Key)]; latest != nil {
-		if *latest = append((*latest)[:0], r.Value...); r.Value == nil {
+		*latest = append((*latest)[:0], r.Value...)
+		if r.Value == nil {
 			*latest = nil
 		}
 		return nil
@@ -135,7 +136,8 @@ func (l *loader) group(k record.Key, value []byte, at time.Time) error {
 	}
 	f.updated = at
 	if k.Kind == record.Classic {
-		if f.classic = nil; value == nil {
+		f.classic = nil
+		if value == nil {
 			return nil
 		}
 		f.classic = new(record.ClassicValue)

@@ -247,7 +247,8 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, kvs []keyValue)
 		j.SessionTimeout, j.RebalanceTimeout
 	joined, records, err := c.consumer.Join(now, c.limits.image(), ident)
 	kvs = c.keyValues(records)
-	if a.Err = err; err == nil {
+	a.Err = err
+	if err == nil {
 		if back := c.downgrade(now); len(back) > 0 { // it replaced the last consumer-protocol member, which was static
 			j.Identity.Member = joined.Member
 			return c.classic.Step(now, j), append(kvs, back...)

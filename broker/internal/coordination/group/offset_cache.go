@@ -60,7 +60,8 @@ func (a *offsetCache) set(g *groupOffsets, s stored) {
 	s.changedMs = s.committedMs
 	grown := bytesOfOffset(s.Committed) - g.indexBytes()
 	if old, ok := g.offsets.get(s.TopicPartition); ok {
-		if grown -= bytesOfOffset(old.Committed); old.Offset == s.Offset {
+		grown -= bytesOfOffset(old.Committed)
+		if old.Offset == s.Offset {
 			s.changedMs = old.changedMs
 		}
 	}
@@ -103,7 +104,8 @@ func (a *offsetCache) remove(group string, all ...TopicPartition) {
 			if old, ok := pending[tp]; ok {
 				a.chargePending(g, -bytesOfPending(old.Committed))
 			}
-			if delete(pending, tp); len(pending) == 0 {
+			delete(pending, tp)
+			if len(pending) == 0 {
 				delete(g.pending, producer)
 			}
 		}
@@ -139,7 +141,8 @@ func (a *offsetCache) unindex(group string, g *groupOffsets, removed iter.Seq[To
 		if a.byTopic[topic][group] {
 			a.charge(g, -groupTopicBytes)
 		}
-		if delete(a.byTopic[topic], group); len(a.byTopic[topic]) == 0 {
+		delete(a.byTopic[topic], group)
+		if len(a.byTopic[topic]) == 0 {
 			delete(a.byTopic, topic)
 		}
 	}
@@ -200,7 +203,8 @@ func (a *offsetCache) completeTxn(producer batch.ProducerID, commit bool) {
 			}
 		}
 		ended := g.pending[producer]
-		if delete(g.pending, producer); !commit {
+		delete(g.pending, producer)
+		if !commit {
 			a.unindex(group, g, maps.Keys(ended))
 		}
 		a.removeIfEmpty(group, g)

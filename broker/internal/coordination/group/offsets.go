@@ -335,7 +335,8 @@ func (o *Offsets) writeInFlight(group string, rows []stored, w partition.Waiter,
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		g := o.cache.getOrCreate(group)
-		if g.removeInFlight(rows); err == nil {
+		g.removeInFlight(rows)
+		if err == nil {
 			commit()
 		} else {
 			failed := make([]TopicPartition, len(rows))

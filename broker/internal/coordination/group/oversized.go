@@ -92,7 +92,8 @@ type refusal struct {
 
 // noteRefusal records a write error if it is a refusal, and returns the error for the responses. The caller holds mu.
 func (e *entry) noteRefusal(err error) error {
-	if e.refused = (refusal{}); errors.Is(err, engine.ErrTooLarge) {
+	e.refused = (refusal{})
+	if errors.Is(err, engine.ErrTooLarge) {
 		e.refused = refusal{e.group.tooLarge(err), e.group.limits.MaxBatchBytes()}
 		return e.refused.err
 	}

@@ -95,7 +95,8 @@ func TestOversizedRecords(t *testing.T) {
 		}
 		log.check(t, 1)
 		log.limit.Store(10_000)
-		if beat(t, c, "archiver", minimal("m", 1)); len(log.written()) != 1 {
+		beat(t, c, "archiver", minimal("m", 1))
+		if len(log.written()) != 1 {
 			t.Errorf("%d batches after the limit was raised", len(log.written()))
 		}
 	})

@@ -56,7 +56,8 @@ func (l *RebalanceLog) record(now time.Time, t transition) {
 	switch {
 	case g != nil && g.lines >= linesPerGroup:
 		g.dropped++
-		if g.last = t; t.reason != "" {
+		g.last = t
+		if t.reason != "" {
 			g.lastReason = t.reason
 		}
 	case l.lines >= linesPerBroker:
@@ -94,7 +95,8 @@ func (l *RebalanceLog) write(t transition) {
 	}
 	attrs := []any{"group", t.group, "protocol", protocol, "old_state", t.from.state, "new_state", t.to.state}
 	if !t.completed {
-		if attrs = append(attrs, "old_"+epoch, t.from.epoch); !t.to.classic { // a generation is formed only later
+		attrs = append(attrs, "old_"+epoch, t.from.epoch)
+		if !t.to.classic { // a generation is formed only later
 			attrs = append(attrs, epoch, t.to.epoch)
 		}
 		l.log.Info("group rebalance started", append(attrs, "members", t.to.members, "reason", t.reason)...)

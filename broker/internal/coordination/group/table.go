@@ -76,7 +76,8 @@ func (t *table) discard(e *entry) {
 	if len(e.unsaved) > 0 || t.byID[e.group.id] != e || g == nil {
 		return
 	}
-	if g.Step(time.Now(), Discard{}); g.State() == Dead {
+	g.Step(time.Now(), Discard{})
+	if g.State() == Dead {
 		e.deleted = true
 		delete(t.byID, e.group.id)
 		e.charge()

@@ -148,7 +148,8 @@ func (p *sharePartition) read(ctx context.Context, f *fetch, want window.Range, 
 		if err != nil {
 			return chunk{}, nil, err
 		}
-		if p.batches = c.batches; len(c.batches) > 0 {
+		p.batches = c.batches
+		if len(c.batches) > 0 {
 			p.batchLen = c.batches[len(c.batches)-1].Len()
 		}
 		if cached = p.cache(f, &c); !f.takesExcerpt(cached) {

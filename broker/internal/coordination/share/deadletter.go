@@ -64,7 +64,8 @@ func (l *letterWriter) round() bool {
 	}
 	p.mu.Unlock()
 	if c != nil { // otherwise a failover could deliver a record that has a dead letter
-		if <-c.done; c.err != nil {
+		<-c.done
+		if c.err != nil {
 			return false
 		}
 	}

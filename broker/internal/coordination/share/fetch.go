@@ -96,7 +96,8 @@ func (r Request) Fetch(ctx context.Context, o FetchOptions) []Result {
 	for began := time.Now(); ctx.Err() == nil; {
 		attempted := time.Now()
 		f.attempt(ctx, entries, first)
-		if f.passOn(); o.Worked != nil {
+		f.passOn()
+		if o.Worked != nil {
 			o.Worked(time.Since(attempted))
 		}
 		if len(f.results) > 0 && f.Deadline.Sub(began) > repeatedErrorDelay {
@@ -135,11 +136,14 @@ func (f *fetch) attempt(ctx context.Context, entries []*entry, first int) {
 		}
 		if errors.Is(err, tier.ErrPending) { // not idle: the partition has records, and would wake the fetch at once
 			f.downloading = true
-		} else if out.Err = err; err != nil || len(out.Acquired) > 0 {
-			f.results = append(f.results, out)
-			f.newError = f.newError || err != nil && !f.session.hasFailed(e)
-		} else if at.p != nil {
-			f.idle = append(f.idle, at)
+		} else {
+			out.Err = err
+			if err != nil || len(out.Acquired) > 0 {
+				f.results = append(f.results, out)
+				f.newError = f.newError || err != nil && !f.session.hasFailed(e)
+			} else if at.p != nil {
+				f.idle = append(f.idle, at)
+			}
 		}
 	}
 }

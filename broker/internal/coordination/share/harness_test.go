@@ -59,7 +59,8 @@ func (s *testStore) resume() { s.with(func() { close(s.paused); s.paused = nil }
 func (s *testStore) call(ctx context.Context, f func()) error {
 	time.Sleep(s.delay)
 	var paused chan struct{}
-	if s.with(func() { paused = s.paused }); paused != nil {
+	s.with(func() { paused = s.paused })
+	if paused != nil {
 		select {
 		case <-paused:
 		case <-ctx.Done():

@@ -74,7 +74,8 @@ func (p *sharePartition) copyBatch(letters []letter, room *int) (n int, err erro
 		return 0, err
 	}
 	b, err := c.AppendTo(nil)
-	if c.Release(); err != nil {
+	c.Release()
+	if err != nil {
 		return 0, err
 	}
 	markUntil := func(next batch.Offset, why string) {
@@ -84,7 +85,8 @@ func (p *sharePartition) copyBatch(letters []letter, room *int) (n int, err erro
 	}
 	if len(b) > 0 {
 		err = log.rules.EachRecord(b, func(r batch.Record) bool {
-			if markUntil(r.Offset, copyDeleted); n < len(letters) && letters[n].First == r.Offset {
+			markUntil(r.Offset, copyDeleted)
+			if n < len(letters) && letters[n].First == r.Offset {
 				*room -= letters[n].copy(r, batch.Batch(b).Codec())
 				n++
 			}

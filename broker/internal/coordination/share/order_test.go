@@ -229,7 +229,8 @@ func TestBusyKey(t *testing.T) {
 				out.Release()
 			}
 			c, err := a.Acknowledge(TopicPartition{Topic: topicID}, acks, false)
-			if others += len(acks); len(acks) == 0 || err != nil || c.Wait(n.t.Context(), time.Now().Add(SaveTimeout)) != nil {
+			others += len(acks)
+			if len(acks) == 0 || err != nil || c.Wait(n.t.Context(), time.Now().Add(SaveTimeout)) != nil {
 				n.t.Fatalf("stuck after %d records of other keys: %v", others, err)
 			}
 			if !failed && others > batches*each/4 {

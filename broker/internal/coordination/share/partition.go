@@ -95,7 +95,8 @@ func (p *sharePartition) attach() (gate *Commit, ok bool) {
 	if p.err != nil {
 		return nil, false
 	}
-	if p.sessions++; p.w == nil {
+	p.sessions++
+	if p.w == nil {
 		signal(p.save) // a refused Open may succeed now
 		return nil, true
 	}
@@ -184,7 +185,8 @@ func (p *sharePartition) change(s *settings, f func(w *window.Window) error) err
 	events := p.w.Events
 	p.w.Events, p.lost = window.Events{}, p.lost+events.Trimmed
 	p.mu.Unlock()
-	if p.m.counters.add(&events); events.Trimmed > 0 {
+	p.m.counters.add(&events)
+	if events.Trimmed > 0 {
 		p.m.o.Logger.Warn("records were deleted before a share group finished them", p.logArgs("offsets", events.Trimmed)...)
 	}
 	return err

@@ -194,7 +194,8 @@ func (p *sharePartition) open() (last state.Save, err error) {
 			p.logArgs("isr", p.log.Role().ISR, "min_isr", p.log.Role().MinISR)...)
 	})
 	err = p.log.settle(p.ctx)
-	if slow.Stop(); err != nil {
+	slow.Stop()
+	if err != nil {
 		return last, err
 	}
 	s := p.m.settings(p.key.Group)

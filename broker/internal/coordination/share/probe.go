@@ -118,7 +118,8 @@ func (l *sourceLog) firstRecord(ctx context.Context, r window.Range, committed b
 	maxBytes := 1 // the first batch usually has one
 	for n := 0; n < maxReads && empty.Next < r.Next && ctx.Err() == nil; n++ {
 		c, err := l.read(ctx, nil, window.Range{First: empty.Next, Next: r.Next}, r.Next, maxBytes, committed, nil)
-		if c.Release(); err != nil {
+		c.Release()
+		if err != nil {
 			break
 		}
 		if i := slices.IndexFunc(c.batches, func(b window.Batch) bool { return !b.Skip }); i >= 0 {

@@ -90,7 +90,8 @@ func (p *sharePartition) readKeys(ctx context.Context, f *fetch, want window.Ran
 		return read, nil, err
 	}
 	data, err := c.AppendTo(nil)
-	if c.Release(); err != nil {
+	c.Release()
+	if err != nil {
 		return read, nil, err
 	}
 	read, p.batches = c.Range, c.batches
@@ -100,7 +101,8 @@ func (p *sharePartition) readKeys(ctx context.Context, f *fetch, want window.Ran
 			return read, nil, err
 		}
 		b := window.KeyedBatch{Batch: described}
-		if data = data[len(stored):]; !b.Skip {
+		data = data[len(stored):]
+		if !b.Skip {
 			read.Next = min(c.Range.Next, max(want.Next, b.First)+window.MaxOvershoot)
 			b.Keys, err = p.keysOf(stored, read)
 			b.Opaque = err != nil
@@ -135,7 +137,8 @@ func (p *sharePartition) withoutGaps(c *chunk, cached *cachedBatch) (all []windo
 	for _, b := range c.batches {
 		stored, err := batch.First(data)
 		var keys []window.Key
-		if data = data[len(stored):]; err == nil && b.Sparse && !b.Skip {
+		data = data[len(stored):]
+		if err == nil && b.Sparse && !b.Skip {
 			keys, err = p.keysOf(stored, b.Range)
 		}
 		if err != nil || len(keys) == 0 {

@@ -130,7 +130,8 @@ func (s *Session) open(conn context.Context, relayed bool) (_ Request, ok bool) 
 	s.opens++
 	opens := s.opens
 	expire := func() { s.close(opens) }
-	if s.idle = nil; !relayed {
+	s.idle = nil
+	if !relayed {
 		s.unbind = context.AfterFunc(conn, expire)
 	} else {
 		s.idle = time.AfterFunc(unboundTimeout, expire)
@@ -235,7 +236,8 @@ func (s *Session) forget(e *entry) {
 	if e.attached {
 		locks = e.p.detach()
 	}
-	if e.active, e.attached = false, false; !locks {
+	e.active, e.attached = false, false
+	if !locks {
 		delete(s.entries, e.TopicPartition)
 		s.m.countEntries(s.id.Principal, -1)
 	}

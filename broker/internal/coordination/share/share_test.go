@@ -350,7 +350,8 @@ func TestPersistence(t *testing.T) {
 			var commits []*Commit
 			for _, o := range []batch.Offset{0, 0, 1, 2} { // the second is a retry, below the start offset
 				c, err := a.send(o, o, accept)
-				if synctest.Wait(); err != nil || c.Ready() {
+				synctest.Wait()
+				if err != nil || c.Ready() {
 					n.t.Fatalf("offset %d: %v, or it did not wait", o, err)
 				}
 				commits = append(commits, c)
@@ -670,7 +671,8 @@ func TestWorkersShareSaves(t *testing.T) {
 		}
 		running.Wait()
 		busy := 100 * workers * jobs * float64(job) / float64(spent.Load())
-		if t.Logf("%.1f %% busy, %d Saves", busy, n.store.saves); busy < 90 {
+		t.Logf("%.1f %% busy, %d Saves", busy, n.store.saves)
+		if busy < 90 {
 			t.Error("the workers wait too long")
 		}
 	})

@@ -188,7 +188,8 @@ func (b *simBroker) Save(ctx context.Context, x state.Save) error {
 // setLeader tells the broker of the current epoch.
 func (b *simBroker) setLeader(leader int32) {
 	r := partition.Standalone(b.sim.epoch)
-	if r.PartitionEpoch = b.log.Role().PartitionEpoch + 1; leader != int32(b.id) {
+	r.PartitionEpoch = b.log.Role().PartitionEpoch + 1
+	if leader != int32(b.id) {
 		r.Leader = -1
 	}
 	b.log.SetRole(r)
@@ -414,7 +415,8 @@ func (s *sim) fetch() {
 	o := c.options(1+s.rng.IntN(4), 0)
 	b.fetches[i] = f
 	go func() { f.done <- c.Fetch(s.t.Context(), o) }()
-	if s.settle(); b.fetches[i] != nil {
+	s.settle()
+	if b.fetches[i] != nil {
 		s.seen["renewal"]++
 	}
 }
@@ -455,7 +457,8 @@ func (s *sim) inOrder(l lock) {
 		}
 	}
 	if before := batch.Offset(strings.LastIndexByte(s.keys[:l.offset], s.keys[l.offset])); before >= 0 {
-		if s.seen["successor"]++; s.committedRun(before).State == window.Available {
+		s.seen["successor"]++
+		if s.committedRun(before).State == window.Available {
 			s.violation("K1: offset %d is acquired before it is committed that %d is finished", l.offset, before)
 		}
 	}

@@ -58,7 +58,8 @@ func TestRunStopsWithTimersDue(t *testing.T) {
 	q, fired := New[string](), 0
 	q.Set("key", time.Time{})
 	q.Run(ctx, func(key string) {
-		if fired++; fired == 3 {
+		fired++
+		if fired == 3 {
 			cancel()
 		} else if fired > 3 {
 			t.Fatal("a timer fired after the context ended")

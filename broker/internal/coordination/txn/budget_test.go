@@ -33,7 +33,8 @@ func TestBudget(t *testing.T) {
 		return wait(t, c.AddPartitions(id, producers[id], parts, 0)).Err
 	}
 	checkErr(t, "a large transaction", add(a, 600), nil)
-	if c.Close(); budget.Used() != 0 {
+	c.Close()
+	if budget.Used() != 0 {
 		t.Errorf("%d bytes after Close", budget.Used())
 	}
 	c = env.start(t, limit)

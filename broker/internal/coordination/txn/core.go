@@ -237,7 +237,8 @@ func (t *Txn) onWritten(e Written) {
 		t.meta = Meta{Producer: None, State: Dead, NextID: batch.NoProducerID}
 		p.then(nil)
 	default:
-		if t.updated = p.at; t.meta.State != Ongoing {
+		t.updated = p.at
+		if t.meta.State != Ongoing {
 			t.started = p.at
 		}
 		t.meta, t.fresh = p.next, false

@@ -164,7 +164,8 @@ func (t *Txn) onMarkerWritten(e MarkerWritten) {
 		t.scheduleRetry()
 		return
 	}
-	if delete(t.markers, e.Partition); len(t.markers) == 0 {
+	delete(t.markers, e.Partition)
+	if len(t.markers) == 0 {
 		t.complete()
 	}
 }

@@ -21,7 +21,8 @@ func TestFeatureLevelUpgrade(t *testing.T) {
 			t.Fatalf("%+v, %v", d, err)
 		}
 		a := wait(t, c.EndTxn("id", self, false, 2))
-		if checkErr(t, "abort", a.Err, nil); a.Producer != (Producer{self.ID, self.Epoch + 1}) {
+		checkErr(t, "abort", a.Err, nil)
+		if a.Producer != (Producer{self.ID, self.Epoch + 1}) {
 			t.Errorf("the producer continues as %+v", a.Producer)
 		}
 	})

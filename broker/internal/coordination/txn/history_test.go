@@ -17,7 +17,8 @@ const steps = 300
 func history(t *testing.T, seed uint64, crashAt int) (w *model) {
 	w = newModel(t, seed, crashAt)
 	for range steps {
-		if w.act(); w.crashed {
+		w.act()
+		if w.crashed {
 			w.restart()
 			for range 20 { // continue after the restart
 				w.act()

@@ -121,7 +121,8 @@ func TestKnownBugs(t *testing.T) {
 			checkErr(t, "abort", l.end(self, false, 2).Err, nil)
 			want := l.marks[0]
 			for range 3 {
-				if l.reload(); len(l.marks) != 1 || l.marks[0] != want {
+				l.reload()
+				if len(l.marks) != 1 || l.marks[0] != want {
 					t.Errorf("markers %+v, want %+v", l.marks, want)
 				}
 			}

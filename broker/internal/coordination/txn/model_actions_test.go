@@ -7,7 +7,8 @@ import (
 )
 
 func (w *model) count() {
-	if w.effects++; w.effects == w.crashAt {
+	w.effects++
+	if w.effects == w.crashAt {
 		w.crash()
 	}
 }

@@ -18,7 +18,8 @@ func TestRestoredIDServesNoProducer(t *testing.T) {
 				}
 				h.step(Tick{})
 			}
-			if tick(); state == Ongoing || state.prepared() {
+			tick()
+			if state == Ongoing || state.prepared() {
 				tick()
 				if len(h.marks) != 1 || h.marks[0].Commit != (state == PrepareCommit) || h.core.Dead() {
 					t.Fatalf("%v: markers %+v, dead: %t", state, h.marks, h.core.Dead())

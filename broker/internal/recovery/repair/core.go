@@ -226,7 +226,8 @@ func (c *Core) Patched(now time.Time, p decisions.Partition, repaired, stuck boo
 		return false
 	}
 	s.patch.end(now)
-	if s.lastChance = s.lastChance && stuck; stuck {
+	s.lastChance = s.lastChance && stuck
+	if stuck {
 		s.failures++
 	}
 	return stuck && s.failures == 1
@@ -242,7 +243,8 @@ func (c *Core) Inspected(now time.Time, a Action, r Report) {
 		s.reports = map[int32]Report{}
 	}
 	s.reports[a.Broker] = r
-	if s.awaited--; s.awaited == 0 {
+	s.awaited--
+	if s.awaited == 0 {
 		s.inspection.end(now)
 	}
 	if r.Verified && r.Intact { // the leader may have repaired what the last patch lacked

@@ -150,7 +150,8 @@ func TestStandaloneBrokerOnlyPatches(t *testing.T) {
 	r.patchFails()
 	r.step(minBackoff-1, "")
 	r.step(1, "patch")
-	if r.core.Patched(r.now, r.d.Partition, true, false); len(r.core.replicas) > 0 {
+	r.core.Patched(r.now, r.d.Partition, true, false)
+	if len(r.core.replicas) > 0 {
 		t.Error("a repaired replica is remembered")
 	}
 }

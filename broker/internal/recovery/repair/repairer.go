@@ -78,7 +78,8 @@ func (r *Repairer) Run(ctx context.Context) {
 		}
 		damaged := r.damaged()
 		r.carryOut(ctx, r.core.Step(time.Now(), damaged))
-		if timer.Reset(idleInterval); len(damaged) > 0 {
+		timer.Reset(idleInterval)
+		if len(damaged) > 0 {
 			timer.Reset(busyInterval)
 		}
 	}

@@ -54,7 +54,8 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 	open, groups := openTxns{}, positions{p.Backup.Image, o.Now(), map[string]correction{}}
 	contents, err := backup.ReadContents(ctx, o.Store, p.Backup.Image, meta.TierKey{Topic: l.topic.ID, Partition: l.index})
 	if err != nil {
-		if contents = new(backup.Contents); p.tolerate(err) != nil {
+		contents = new(backup.Contents)
+		if p.tolerate(err) != nil {
 			return p.tolerate(err)
 		}
 	}
@@ -68,7 +69,8 @@ func (l *log) write(ctx context.Context, o *Options, p *Plan, e *engine.Engine, 
 			return err
 		}
 		err := download(ctx, o, p, contents, func(b batch.Batch, aborted []format.Aborted) error {
-			if downloaded(len(b)); b.NextOffset() <= l.pointer.Start {
+			downloaded(len(b))
+			if b.NextOffset() <= l.pointer.Start {
 				return nil
 			}
 			if open.add(b, aborted) && l.topic.Name == topics.OffsetsTopic {

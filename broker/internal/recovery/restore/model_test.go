@@ -53,7 +53,8 @@ func TestModel(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, seed)
 		w := &world{rng: rand.New(rand.NewPCG(seed, 0)), settings: config.NewLive(c).View(), now: time.Unix(1e9, 0), seen: seen,
 			kept: map[string]*keptBackup{}, forked: map[string]*cluster{}}
-		if w.run(); w.violation != "" {
+		w.run()
+		if w.violation != "" {
 			t.Fatalf("-sim.seed %d: violation of an invariant: %s\n%s", seed, w.violation, strings.Join(w.trace, "\n"))
 		}
 	}
@@ -119,7 +120,8 @@ func (w *world) apply(c *cluster, changes ...meta.Change) {
 	}
 	if next.Tiers.Backup.Detached && !c.image.Tiers.Backup.Detached {
 		w.logf("cluster %d detaches", c.id)
-		if w.seen["detached"]++; !w.rivals {
+		w.seen["detached"]++
+		if !w.rivals {
 			w.failf("the only cluster has detached")
 		}
 	}
@@ -359,7 +361,8 @@ func (j *job) Put(ctx context.Context, name string, body bucket.Body) error {
 			listed, _ := backup.List(ctx, &j.bucket)
 			superseded := listed[len(listed)-1] != id || !j.claims() && j.c.image.Tiers.Backup.Detached
 			j.overdue = j.overdue || superseded && j.now.Sub(id.At()) >= j.settings.Remote().BackupRetention
-			if delete(j.kept, name); listed[len(listed)-1] == id || j.claims() {
+			delete(j.kept, name)
+			if listed[len(listed)-1] == id || j.claims() {
 				j.kept[name], j.wrote = &keptBackup{b.Image, j.needs(b.Image), j.c, j.step, false,
 					!j.claims() && j.c.restored && !j.c.forked}, name
 			}
@@ -499,7 +502,8 @@ func (j *job) restore() error {
 // upload stands in for a leader: it adds an object, and may drop or replace older ones.
 func (j *job) upload(t *meta.Topic) error {
 	ctx, i, key := context.Background(), j.c.image, meta.TierKey{Topic: t.ID}
-	if j.image = i; i.Tiers.Backup.Detached || i.ByID.Get(t.ID) == nil {
+	j.image = i
+	if i.Tiers.Backup.Detached || i.ByID.Get(t.ID) == nil {
 		return nil
 	}
 	old, p := i.Tiers.Pointers.Get(key), format.Partition{Topic: t.Name, ID: t.ID}

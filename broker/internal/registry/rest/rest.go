@@ -95,7 +95,8 @@ func (c *call) route(w http.ResponseWriter) (func(*call) (any, error), error) {
 		if !slices.EqualFunc(r.path, path, func(want, got string) bool { return want == got || want == "*" && got != "" }) {
 			continue
 		}
-		if allowed = append(allowed, r.method); r.method == c.Method {
+		allowed = append(allowed, r.method)
+		if r.method == c.Method {
 			for i, segment := range r.path {
 				if segment == "*" {
 					c.args = append(c.args, path[i])
@@ -248,7 +249,8 @@ func page[T, U any](c *call, all []T, convert func(T) U) ([]U, error) {
 	for name := range bounds {
 		if value := c.query.Get(name); value != "" {
 			n, err := strconv.Atoi(value)
-			if bounds[name] = n; err != nil {
+			bounds[name] = n
+			if err != nil {
 				return nil, registry.Errorf(registry.BadRequest, "The parameter %s must be a number.", name)
 			}
 		}

@@ -333,7 +333,8 @@ func register(c *call) (any, error) {
 
 func check(c *call) (any, error) {
 	in, err := c.request()
-	if in.Number = 0; err == nil && len(c.args) > 1 {
+	in.Number = 0
+	if err == nil && len(c.args) > 1 {
 		in.Number, err = c.version()
 	}
 	if err != nil {

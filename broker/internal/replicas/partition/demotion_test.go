@@ -94,7 +94,8 @@ func TestDemotedLeaderTransfersItsAcknowledgedRecords(t *testing.T) {
 	c.Step(TransferStarted{1})
 	c.Step(Flushed{20})
 	for _, end := range []batch.Offset{9, 10} {
-		if c.Step(fetched(0, 2, 0, end, eligible, noon)); c.CanAbandonAppends() != (end == 10) {
+		c.Step(fetched(0, 2, 0, end, eligible, noon))
+		if c.CanAbandonAppends() != (end == 10) {
 			t.Errorf("with the follower at %d of 10, CanAbandonAppends is %t", end, c.CanAbandonAppends())
 		}
 	}

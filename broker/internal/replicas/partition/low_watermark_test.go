@@ -117,10 +117,12 @@ func TestFollowerWithDeletedRecordsStaysOutOfISR(t *testing.T) {
 	if err := l.Trim(2); err != nil {
 		t.Fatal(err)
 	}
-	if at(2, 0); asked != nil {
+	at(2, 0)
+	if asked != nil {
 		t.Errorf("proposed ISR %v with a follower that has deleted records", asked)
 	}
-	if at(2, 2); asked == nil {
+	at(2, 2)
+	if asked == nil {
 		t.Error("the follower has trimmed, but was not proposed for the ISR")
 	}
 }

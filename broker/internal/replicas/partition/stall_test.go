@@ -12,7 +12,8 @@ func TestStalledBy(t *testing.T) {
 	has := func(broker int32, records int) {
 		t.Helper()
 		at := Position{Broker: broker, Epoch: 1, LastEpoch: -1}
-		if at.End = 0; records > 0 {
+		at.End = 0
+		if records > 0 {
 			at.LastEpoch, at.End = 1, p.log.EndOffset()
 		}
 		if _, err := (Leader{p}).RecordFetch(at, eligible); err != nil {

@@ -68,7 +68,8 @@ func testTombstonesWait(t *testing.T, joins bool) {
 			t.Fatal("compaction removed a tombstone that the other replica may not have")
 		}
 	}
-	if fetches = true; joins {
+	fetches = true
+	if joins {
 		role.PartitionEpoch, role.ISR = 1, role.Replicas
 		p.SetRole(role)
 	}
@@ -103,7 +104,8 @@ func TestDeletesEnd(t *testing.T) {
 		{"a follower sees a new replica", role(2, 1, 3, 1, 2, 3, 4), 0},
 		{"the ISR is full", role(2, 2, 4, 1, 2), maxOffset},
 	} {
-		if c.Step(x.event); c.DeletesEnd() != x.want {
+		c.Step(x.event)
+		if c.DeletesEnd() != x.want {
 			t.Errorf("%s: tombstones are removed below %d, want %d", x.name, c.DeletesEnd(), x.want)
 		}
 	}

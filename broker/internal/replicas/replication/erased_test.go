@@ -25,13 +25,15 @@ func TestAnISRMemberDoesNotStartOver(t *testing.T) {
 	missed := response(0, 5, 10, batchAt(9, 5))
 	missed.Tags.Erased = &wire.Erased{Compacted: 9, Deletes: 4, Removals: 1}
 	f.apply(missed)
-	if f.wantOffsets(0, 1, 1); f.erased().Stale {
+	f.wantOffsets(0, 1, 1)
+	if f.erased().Stale {
 		t.Error("a member of the ISR is stale")
 	}
 	f.leaveISR()
 	f.apply(missed)
 	f.apply(response(0, 5, 10, batchAt(1, 5))) // a stale replica appends nothing
-	if f.wantOffsets(0, 1, 1); !f.erased().Stale || f.erased().Required != 4 {
+	f.wantOffsets(0, 1, 1)
+	if !f.erased().Stale || f.erased().Required != 4 {
 		t.Errorf("outside the ISR: %+v", f.erased())
 	}
 }
@@ -45,11 +47,13 @@ func TestAReplicaStartsOverOnlyAtAMissingOffset(t *testing.T) {
 	next, gap := response(0, 5, 10, batchAt(1, 5)), response(0, 5, 10, batchAt(3, 5))
 	next.Tags.Erased, gap.Tags.Erased = assumed, assumed
 	f.apply(next)
-	if f.wantOffsets(0, 2, 2); f.erased() != (engine.Erased{}) {
+	f.wantOffsets(0, 2, 2)
+	if f.erased() != (engine.Erased{}) {
 		t.Errorf("without a gap: %+v", f.erased())
 	}
 	f.apply(gap)
-	if f.wantOffsets(0, 2, 2); !f.erased().Stale {
+	f.wantOffsets(0, 2, 2)
+	if !f.erased().Stale {
 		t.Errorf("at a gap: %+v", f.erased())
 	}
 }

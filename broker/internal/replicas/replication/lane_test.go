@@ -34,7 +34,8 @@ func TestLaneFollowsISR(t *testing.T) {
 		defer f.manager.Close()
 		want := func(inSync, catchingUp int) {
 			t.Helper()
-			if synctest.Wait(); f.fetcher.core.Len() != inSync || catchUp.core.Len() != catchingUp {
+			synctest.Wait()
+			if f.fetcher.core.Len() != inSync || catchUp.core.Len() != catchingUp {
 				t.Fatalf("the lanes have %d and %d replicas, want %d and %d", f.fetcher.core.Len(), catchUp.core.Len(), inSync, catchingUp)
 			}
 		}

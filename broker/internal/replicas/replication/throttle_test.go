@@ -55,15 +55,18 @@ func TestNewRateAppliesImmediately(t *testing.T) {
 				}
 				fetched()
 				f.apply(response(1, 5, 0, batchAt(0, 5)))
-				if time.Sleep(2 * rateCheckInterval); fetched() != nil {
+				time.Sleep(2 * rateCheckInterval)
+				if fetched() != nil {
 					t.Error("the replica is not throttled")
 				}
 				rate = next
-				if time.Sleep(rateCheckInterval); !slices.Equal(fetched(), []int32{1}) {
+				time.Sleep(rateCheckInterval)
+				if !slices.Equal(fetched(), []int32{1}) {
 					t.Error("the replica is still throttled at the old rate")
 				}
 				for at := range batch.Offset(3) {
-					if f.apply(response(1, 5, 0, batchAt(1+at, 5))); !slices.Equal(fetched(), []int32{1}) {
+					f.apply(response(1, 5, 0, batchAt(1+at, 5)))
+					if !slices.Equal(fetched(), []int32{1}) {
 						t.Error("the replica is throttled without a debt")
 					}
 				}
@@ -99,10 +102,12 @@ func TestMoveRateSparesNewRecords(t *testing.T) {
 	f.fetcher.request()
 	core := f.fetcher.core
 	r := core.replicas[decisions.Partition{Topic: topic, Index: 1}]
-	if f.apply(response(1, 5, 2, batchAt(0, 5))); core.rate(r) < 0 {
+	f.apply(response(1, 5, 2, batchAt(0, 5)))
+	if core.rate(r) < 0 {
 		t.Error("the backlog is not throttled")
 	}
-	if f.apply(response(1, 5, 100, batchAt(1, 5))); core.rate(r) >= 0 {
+	f.apply(response(1, 5, 100, batchAt(1, 5)))
+	if core.rate(r) >= 0 {
 		t.Error("records that arrived during the copy are throttled")
 	}
 }

@@ -35,7 +35,8 @@ func TestOnlyLastingStorageErrorsBlockAFollower(t *testing.T) {
 		}
 	}
 	f.role.Epoch++
-	if p.SetRole(f.role); p.LeaderUnreadable() {
+	p.SetRole(f.role)
+	if p.LeaderUnreadable() {
 		t.Error("the errors of one leader epoch count in the next")
 	}
 }

@@ -52,7 +52,8 @@ func (d *slowDisk) while(t *testing.T, change func() (*Topic, error), meanwhile 
 	defer proceed() // also after a failure, because the cleanup waits for the disk
 	meanwhile()
 	proceed()
-	if <-changed; err != nil {
+	<-changed
+	if err != nil {
 		t.Fatal(err)
 	}
 	return topic
@@ -127,7 +128,8 @@ func TestConcurrentCreation(t *testing.T) {
 			t.Errorf("%v, want context.Canceled", err)
 		}
 	})
-	if wg.Wait(); exists.Load() != 10 {
+	wg.Wait()
+	if exists.Load() != 10 {
 		t.Errorf("%d of 10 got ErrExists", exists.Load())
 	}
 }
@@ -140,7 +142,8 @@ func TestForEachStopsAtFirstError(t *testing.T) {
 	bad := errors.New("bad")
 	var calls atomic.Int64
 	err := forEach(100_000, maxParallel, func(i int) error {
-		if calls.Add(1); i >= 10 {
+		calls.Add(1)
+		if i >= 10 {
 			return bad
 		}
 		return nil

@@ -19,7 +19,8 @@ func TestStandaloneFeed(t *testing.T) {
 			if version <= last {
 				t.Errorf("version %d follows %d", version, last)
 			}
-			if last, got[name] = version, 0; topic != nil {
+			last, got[name] = version, 0
+			if topic != nil {
 				got[name] = topic.Partitions
 			}
 		})

@@ -40,7 +40,8 @@ func TestResetKeepsWhatAnEarlierRestorePinned(t *testing.T) {
 		}
 		changes := changesOf(c.changes)
 		next, err := config.Apply(config.Defs, pairs(c.before), v.Value, changes)
-		if config.KeepRestored(markPinned(v, image, next), next, changes); err != nil || !maps.Equal(next, pairs(c.want)) {
+		config.KeepRestored(markPinned(v, image, next), next, changes)
+		if err != nil || !maps.Equal(next, pairs(c.want)) {
 			t.Errorf("%s: got %v (%v), want %s", name, next, err, c.want)
 		}
 	}

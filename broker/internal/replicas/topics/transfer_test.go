@@ -48,12 +48,14 @@ func TestWritable(t *testing.T) {
 	if !r.Writable(at) {
 		t.Error("a leader is not writable")
 	}
-	if r.Depose(); r.Writable(at) {
+	r.Depose()
+	if r.Writable(at) {
 		t.Error("a deposed leader is writable")
 	}
 	offline := *topic
 	offline.slots = []slot{{err: engine.ErrCorrupt}}
-	if r.publish(view{}.with(&offline)); r.Writable(at) {
+	r.publish(view{}.with(&offline))
+	if r.Writable(at) {
 		t.Error("an offline replica is writable")
 	}
 	r.publish(view{}.with(topic)) // so that the cleanup closes it

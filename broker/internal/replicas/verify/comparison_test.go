@@ -90,7 +90,8 @@ func TestComparison(t *testing.T) {
 				x.bounds(&b)
 			}
 			got, requests := compare(t, func() Bounds { return b }, x.answer)
-			if x.want.End = 100; !reflect.DeepEqual(got, x.want) || len(requests) != x.requests {
+			x.want.End = 100
+			if !reflect.DeepEqual(got, x.want) || len(requests) != x.requests {
 				t.Errorf("%+v after %d requests, want %+v after %d", got, len(requests), x.want, x.requests)
 			}
 		})
@@ -163,7 +164,8 @@ func TestComparisonAccusesOnlyTheWrongReplica(t *testing.T) {
 			if id == wrong {
 				a = differsAt(r, id, 95)
 			}
-			if a.Compacted = compacted[id]; min(compacted[id], r.To) > max(r.From, r.Compacted) {
+			a.Compacted = compacted[id]
+			if min(compacted[id], r.To) > max(r.From, r.Compacted) {
 				a.Sum += uint64(compacted[id])
 			}
 			return a

@@ -137,17 +137,20 @@ func TestAwaitedSchedule(t *testing.T) {
 
 	now := start.Add(time.Second)
 	at.Removing = ids(1)
-	if x.update(now, at, m, false); x.verified() || x.claim(now, true).next != 0 {
+	x.update(now, at, m, false)
+	if x.verified() || x.claim(now, true).next != 0 {
 		t.Fatal("a reassignment relies on an earlier comparison")
 	}
 	x.finish(now, Result{Groups: [][]int32{{1, 2}}, Corrupt: ids(3)}, false)
 	if x.verified() || x.claim(now, true) != nil || x.claim(now.Add(minBackoff), true) == nil {
 		t.Fatal("a corrupt replica is not compared again after a backoff")
 	}
-	if x.finish(now, agreed, false); !x.verified() {
+	x.finish(now, agreed, false)
+	if !x.verified() {
 		t.Fatal("the reassignment is not verified")
 	}
-	if x.update(now, at, members{1: 1, 2: 1, 3: 2}, false); x.verified() {
+	x.update(now, at, members{1: 1, 2: 1, 3: 2}, false)
+	if x.verified() {
 		t.Error("it stays verified although a broker has restarted")
 	}
 }
@@ -170,7 +173,8 @@ func TestDifferenceOutlastsOneSide(t *testing.T) {
 		delete(m, 3)
 		task.update(start, at, m, false)
 		task.claim(start, true)
-		if task.finish(start, Result{Groups: x.groups[:1]}, false); task.differs != x.differs || task.verified() == x.differs {
+		task.finish(start, Result{Groups: x.groups[:1]}, false)
+		if task.differs != x.differs || task.verified() == x.differs {
 			t.Errorf("%s: differs %v, verified %v", name, task.differs, task.verified())
 		}
 	}

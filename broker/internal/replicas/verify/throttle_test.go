@@ -42,7 +42,8 @@ func TestPace(t *testing.T) {
 		want := func(name string, seconds int, f func()) {
 			t.Helper()
 			began := time.Now()
-			if f(); time.Since(began).Round(time.Second) != time.Duration(seconds)*time.Second {
+			f()
+			if time.Since(began).Round(time.Second) != time.Duration(seconds)*time.Second {
 				t.Errorf("%s: it takes %v, want %d s", name, time.Since(began), seconds)
 			}
 		}

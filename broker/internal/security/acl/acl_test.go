@@ -151,7 +151,8 @@ func TestGroups(t *testing.T) {
 		for i := range rules {
 			r := rules[i]
 			if group := rapid.SampledFrom([]string{"", "a", "g", "h", "*"}).Draw(t, "group"); group != "" {
-				if rules[i].Principal, r.Principal = GroupPrefix+group, "User:other"; member(group) {
+				rules[i].Principal, r.Principal = GroupPrefix+group, "User:other"
+				if member(group) {
 					r.Principal = "User:a"
 				}
 			}

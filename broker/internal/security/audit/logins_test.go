@@ -22,7 +22,8 @@ func TestAuthenticationIsLoggedOnceAnHour(t *testing.T) {
 		}
 	}
 	for i := range 3 * maxTracked {
-		if e.first(fmt.Sprint(i), "", now.Add(time.Hour)); len(e.seen) > maxTracked {
+		e.first(fmt.Sprint(i), "", now.Add(time.Hour))
+		if len(e.seen) > maxTracked {
 			t.Fatalf("%d entries are tracked", len(e.seen))
 		}
 	}

@@ -216,7 +216,8 @@ func TestReplacedCAEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		end(b)
-		if b.reload(after); !b.Distrusts(open) || b.Distrusts(current) || len(b.Replaced()) > 0 || b.grace == 0 && b.stored != nil {
+		b.reload(after)
+		if !b.Distrusts(open) || b.Distrusts(current) || len(b.Replaced()) > 0 || b.grace == 0 && b.stored != nil {
 			t.Errorf("%s: distrusts the old CA %t, the new %t; %v", name, b.Distrusts(open), b.Distrusts(current), b.Replaced())
 		}
 		wantConnected(t, name, b, peer, false)
@@ -231,7 +232,8 @@ func TestKeyringStorage(t *testing.T) {
 	b := newTestBroker(t, before)
 	first := b.stored
 	b.saveErr = errors.New("disk full")
-	if b.reload(after); len(b.Replaced()) != 1 || !bytes.Equal(b.stored, first) {
+	b.reload(after)
+	if len(b.Replaced()) != 1 || !bytes.Equal(b.stored, first) {
 		t.Errorf("with a full disk: %v", b.Replaced())
 	}
 	b.saveErr = nil
@@ -269,7 +271,8 @@ func TestKeyInUseIsNotStored(t *testing.T) {
 		t.Errorf("%d generations are stored, %v; want only the replaced one", len(all), err)
 	}
 	b.now = b.now.Add(2 * testGrace) // a broker starts on an old copy of its disk
-	if b.restart(brokerIdentity(t, third, third)); len(b.Replaced()) > 0 || b.stored != nil {
+	b.restart(brokerIdentity(t, third, third))
+	if len(b.Replaced()) > 0 || b.stored != nil {
 		t.Errorf("an old copy revives %v, or keeps its keys", b.Replaced())
 	}
 }

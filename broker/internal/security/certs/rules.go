@@ -102,7 +102,8 @@ func cutSlash(s string) (before, after string, ok bool) {
 		case s[i] == '/':
 			return out.String(), s[i+1:], true
 		case s[i] == '\\' && i+1 < len(s):
-			if i++; s[i] != '/' {
+			i++
+			if s[i] != '/' {
 				out.WriteByte('\\')
 			}
 		}

@@ -88,7 +88,8 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 50 {
 		wg.Go(func() {
-			if k.Refresh(t.Context()); len(k.Key("b")) > 0 {
+			k.Refresh(t.Context())
+			if len(k.Key("b")) > 0 {
 				t.Error("refetched within the minimum interval")
 			}
 		})
@@ -98,7 +99,8 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	later()
 	for range 50 {
 		wg.Go(func() {
-			if k.Refresh(t.Context()); len(k.Key("b")) != 1 {
+			k.Refresh(t.Context())
+			if len(k.Key("b")) != 1 {
 				t.Error("a new key is not found")
 			}
 		})
@@ -110,7 +112,8 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	for _, bad := range [][]byte{nil, []byte("{"), []byte(`{"keys":[]}`), []byte(strings.Repeat(" ", maxBody+1)), setOf(t, "secret")} {
 		set(bad)
 		later()
-		if k.Refresh(t.Context()); len(k.Key("c")) != 0 || len(k.Key("b")) != 1 {
+		k.Refresh(t.Context())
+		if len(k.Key("c")) != 0 || len(k.Key("b")) != 1 {
 			t.Errorf("J1: %.40q removed the old keys", bad)
 		}
 	}
@@ -191,7 +194,8 @@ func TestFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.lastFetch = k.lastFetch.Add(-2 * minRefreshInterval)
-	if k.Refresh(t.Context()); len(k.Key("a")) != 1 || !strings.Contains(log.String(), "JWKS refresh succeeded again") {
+	k.Refresh(t.Context())
+	if len(k.Key("a")) != 1 || !strings.Contains(log.String(), "JWKS refresh succeeded again") {
 		t.Errorf("log:\n%s", log)
 	}
 	for _, address := range []string{"", "keys.json", "http://h/keys", "https:///keys", "file:keys.json", "file://host/keys", "ftp://h/k"} {

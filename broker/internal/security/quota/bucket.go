@@ -86,7 +86,8 @@ func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float
 	b := l.bucket(now, k, rate, windowSeconds)
 	b.refill(now, rate, windowSeconds)
 	after := *b
-	if after.tokens -= n; strict && b.tokens < 0 || after.debt() > longest {
+	after.tokens -= n
+	if strict && b.tokens < 0 || after.debt() > longest {
 		return b.debt(), false
 	}
 	*b = after

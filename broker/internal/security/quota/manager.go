@@ -73,7 +73,8 @@ func (m *Manager) Set(all Table) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	changed := slices.Collect(immutable.ChangedFunc(m.table, all, maps.Equal))
-	if m.table = all; len(changed) == 0 {
+	m.table = all
+	if len(changed) == 0 {
 		return
 	}
 	for k := range kinds {

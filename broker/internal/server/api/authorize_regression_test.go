@@ -197,7 +197,8 @@ func TestOneDenyOfTwo(t *testing.T) {
 	}
 	s := f.as("alice")
 	for i, host := range []string{"10.0.0.1", "*"} {
-		if s.caller.refreshACLs(); s.caller.allowed(acl.Read, acl.Topic, "t") {
+		s.caller.refreshACLs()
+		if s.caller.allowed(acl.Read, acl.Topic, "t") {
 			t.Errorf("allowed with %d denies", 2-i)
 		}
 		if _, err := f.Store.DeleteACLs(t.Context(),
@@ -205,7 +206,8 @@ func TestOneDenyOfTwo(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if s.caller.refreshACLs(); !s.caller.allowed(acl.Read, acl.Topic, "t") {
+	s.caller.refreshACLs()
+	if !s.caller.allowed(acl.Read, acl.Topic, "t") {
 		t.Error("denied without a deny")
 	}
 }

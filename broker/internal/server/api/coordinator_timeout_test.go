@@ -81,7 +81,8 @@ func TestCoordinatorReplicationTimeout(t *testing.T) {
 			}
 			resp := wire.NewResponse(x.req.Key())
 			decodeResponse(t, out, x.version, resp)
-			if x.code(resp); code != wire.CodeNotCoordinator {
+			x.code(resp)
+			if code != wire.CodeNotCoordinator {
 				t.Errorf("%v: %v", x.req.Key(), code)
 			}
 		}

@@ -47,7 +47,8 @@ func TestAFetchReadsItsColdPartitionsTogether(t *testing.T) {
 			in := wire.FetchRequestTopic{TopicID: wire.UUID(topic.ID)}
 			for i := range int32(partitions) {
 				p, _ := topic.Partition(i)
-				if fillBeyondCache(t, p); follower {
+				fillBeyondCache(t, p)
+				if follower {
 					p.SetRole(partition.Role{Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
 				}
 				in.Partitions = append(in.Partitions, wire.FetchRequestPartition{PartitionIndex: i, CurrentLeaderEpoch: int32(p.Epoch()),

@@ -95,7 +95,8 @@ func TestLargestHolderLosesFetchSessions(t *testing.T) {
 		if got := fmt.Sprint(fill("careless"), fill("shop"), fill("careless"), len(s.byID)); got != "12 4 0 12" {
 			t.Errorf("%s: the users got, and the cache has: %s", name, got)
 		}
-		if now = now.Add(sessionIdle); fill("careless") != 12 {
+		now = now.Add(sessionIdle)
+		if fill("careless") != 12 {
 			t.Errorf("%s: idle sessions are not evicted", name)
 		}
 	}

@@ -92,7 +92,8 @@ func TestAFetchVisitsOnlyWhatChanged(t *testing.T) {
 		t.Fatalf("%d partitions are active: %v", len(s.active), err)
 	}
 	c.epoch = -1
-	if c.fetch(0); len(s.watched) != 0 {
+	c.fetch(0)
+	if len(s.watched) != 0 {
 		t.Errorf("a closed session watches %d partitions", len(s.watched))
 	}
 }

@@ -264,7 +264,8 @@ func TestMarkAmbiguous(t *testing.T) {
 		t.Errorf("%+v", rules)
 	}
 	voter := &wire.AddRaftVoterResponse{ErrorCode: wire.CodeDuplicateVoter}
-	if markAmbiguous(voter); voter.ErrorCode != wire.CodeRequestTimedOut {
+	markAmbiguous(voter)
+	if voter.ErrorCode != wire.CodeRequestTimedOut {
 		t.Errorf("%+v", voter)
 	}
 }

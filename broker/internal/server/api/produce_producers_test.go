@@ -30,7 +30,8 @@ func TestFloodOfProducersLeavesRoomForOthers(t *testing.T) {
 	if holder, added := x.largest(); holder != "careless" || added != 1000 {
 		t.Errorf("the largest holder is %q with %d", holder, added)
 	}
-	if now = now.Add(engine.MinProducerExpiration); add("careless") == 0 {
+	now = now.Add(engine.MinProducerExpiration)
+	if add("careless") == 0 {
 		t.Error("a user that has stopped is still refused")
 	}
 }

@@ -100,7 +100,8 @@ func TestReservationsCoverResponses(t *testing.T) {
 			}
 			check("encoded")
 			runtime.KeepAlive(frame)
-			if o.Discard(); f.Memory.Stats().Used != 0 {
+			o.Discard()
+			if f.Memory.Stats().Used != 0 {
 				t.Fatalf("%v, depth %d: %+v after the response was sent", served.Key, depth, f.Memory.Stats())
 			}
 		}
@@ -153,7 +154,8 @@ func TestListingsReleaseSlots(t *testing.T) {
 		if err != nil || p.Finish(t.Context(), &o) != nil {
 			t.Fatal(err)
 		}
-		if o.Discard(); f.Memory.Stats().Used != 0 || len(f.listings[wire.KeyDescribeGroups]) != 0 {
+		o.Discard()
+		if f.Memory.Stats().Used != 0 || len(f.listings[wire.KeyDescribeGroups]) != 0 {
 			t.Errorf("%d groups: %+v, %d slots are taken", groups, f.Memory.Stats(), len(f.listings[wire.KeyDescribeGroups]))
 		}
 	}

@@ -174,7 +174,8 @@ func TestConnectionWorkIsCharged(t *testing.T) {
 	held := func(c *fixture) bool {
 		ctx, cancel := context.WithCancel(t.Context())
 		p, err := c.session.Serve(ctx, listen.NewRequestBuffer(frameOf(0, &wire.APIVersionsRequest{})))
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = p.Finish(ctx, new(listen.Out)) }()
@@ -184,12 +185,14 @@ func TestConnectionWorkIsCharged(t *testing.T) {
 	if held(c) || debt() > 0 {
 		t.Fatalf("a debt of %v within the quota", debt())
 	}
-	if work(c); held(c) || debt() == 0 || c.session.(*session).Muted() <= 0 {
+	work(c)
+	if held(c) || debt() == 0 || c.session.(*session).Muted() <= 0 {
 		t.Errorf("a debt of %v after the next request", debt())
 	}
 	before := debt()
 	work(c)
-	if c.session.(*session).End(); debt() < before+time.Hour {
+	c.session.(*session).End()
+	if debt() < before+time.Hour {
 		t.Errorf("a debt of %v before the end, and of %v after it", before, debt())
 	}
 	if !held(f.connect("ann")) {

@@ -82,7 +82,8 @@ func newPopulation(earlier *population, now credentials) *population {
 		}
 		seen[k.User] = true
 		if l, exists := shapesOf(before, k.User); exists {
-			if count[l]--; count[l] == 0 {
+			count[l]--
+			if count[l] == 0 {
 				delete(count, l)
 			}
 		}

@@ -164,7 +164,8 @@ func TestPopulationFollowsChanges(t *testing.T) {
 	for range 500 {
 		for range 1 + r.IntN(3) {
 			k := meta.ScramKey{User: fmt.Sprint(r.IntN(4)), Mechanism: meta.ScramSHA256 + meta.Mechanism(r.IntN(2))}
-			if all = all.Without(k); r.IntN(2) == 0 {
+			all = all.Without(k)
+			if r.IntN(2) == 0 {
 				all = all.With(k, meta.Scram{Mechanism: k.Mechanism, Iterations: 4096 << r.IntN(2), Salt: "salt"})
 			}
 		}

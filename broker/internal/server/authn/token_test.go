@@ -71,7 +71,8 @@ func TestTokens(t *testing.T) {
 	good := map[string]any{"iss": "https://id", "aud": "kafka", "sub": "alice", "iat": now.Unix() - 10, "exp": now.Unix() + 100}
 	with := func(key string, value any) map[string]any {
 		c := maps.Clone(good)
-		if c[key] = value; value == nil {
+		c[key] = value
+		if value == nil {
 			delete(c, key)
 		}
 		return c

@@ -19,7 +19,8 @@ func TestDescriptors(t *testing.T) {
 		d := Budget{capacity: meta.Capacity{Descriptors: 320}, segments: func() int { return segments },
 			scarce: func() bool { return segments > 160 }, largest: func() (string, int) { return "hasty", 90 },
 			free: func() int { return 320 - segments - other }, logger: slog.New(slog.NewTextHandler(&log, nil))}
-		if d.warn(); d.Overflow(100) != 0 || log.Len() > 0 {
+		d.warn()
+		if d.Overflow(100) != 0 || log.Len() > 0 {
 			t.Errorf("with a segment for each replica: overflow %d; %s", d.Overflow(100), &log)
 		}
 		segments = 191
@@ -35,7 +36,8 @@ func TestDescriptors(t *testing.T) {
 			t.Errorf("with more connections, existing logs may have %d segments", got)
 		}
 		d.warn()
-		if d.warn(); strings.Count(log.String(), "level=WARN") != 2 || strings.Count(log.String(), "largest_topic=hasty") != 2 {
+		d.warn()
+		if strings.Count(log.String(), "level=WARN") != 2 || strings.Count(log.String(), "largest_topic=hasty") != 2 {
 			t.Errorf("want one warning of each kind, with the topic: %s", &log)
 		}
 	})

@@ -55,7 +55,8 @@ func TestIdleTimeDoesNotCountWhileWaiting(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 		began := time.Now()
-		if c.wantClosed(); time.Since(began) > time.Minute {
+		c.wantClosed()
+		if time.Since(began) > time.Minute {
 			t.Errorf("an idle connection was closed after %v", time.Since(began))
 		}
 	})

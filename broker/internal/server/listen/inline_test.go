@@ -143,7 +143,8 @@ func serveInlineWith(t *testing.T, wait time.Duration, secure func() *tls.Config
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		if _ = s.Shutdown(ctx); s.inline.Load() != 0 {
+		_ = s.Shutdown(ctx)
+		if s.inline.Load() != 0 {
 			t.Errorf("%d connections are still counted as inline", s.inline.Load())
 		}
 	})
@@ -170,14 +171,16 @@ func TestInlineResponseIsWrittenByItsCompleter(t *testing.T) {
 		for _, body := range []string{"first", "second"} {
 			p, before := s.begin(c, body, 1), s.Sent.CopiedBytes.Load()
 			p.notify() // too early, which is harmless
-			if p.complete(); s.Sent.CopiedBytes.Load() == before {
+			p.complete()
+			if s.Sent.CopiedBytes.Load() == before {
 				t.Errorf("%s was not written when its completer returned", body)
 			}
 			if got := c.recv(); got != body {
 				t.Errorf("got %q, want %q", got, body)
 			}
 		}
-		if c.send("ready"); c.recv() != "ready" {
+		c.send("ready")
+		if c.recv() != "ready" {
 			t.Error("a response that was ready at once differs")
 		}
 	})
@@ -301,7 +304,8 @@ func TestWritersTakeWhatIsNotInline(t *testing.T) {
 	}
 	all[maxInline].refuses.Store(true)
 	for i, p := range all {
-		if p.complete(); clients[i].recv() != fmt.Sprint(i) || p.finished.Load() != 1 {
+		p.complete()
+		if clients[i].recv() != fmt.Sprint(i) || p.finished.Load() != 1 {
 			t.Errorf("response %d differs, or was finished %d times", i, p.finished.Load())
 		}
 	}
@@ -321,7 +325,8 @@ func TestInlineResponsesOutliveTheReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the reader has ended", func() bool { return s.inline.Load() == 0 })
-	if p.complete(); c.recv() != "drained" {
+	p.complete()
+	if c.recv() != "drained" {
 		t.Error("the response differs")
 	}
 	c.wantClosed()

@@ -68,7 +68,8 @@ func TestDelayedConnectionsHoldNoSlot(t *testing.T) {
 	s.SetLimits(Limits{Conns: 4, ConnsPerIP: 4, Throttle: func(ip string, maxDelay time.Duration) (time.Duration, bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if last[ip] = maxDelay; ip == careless {
+		last[ip] = maxDelay
+		if ip == careless {
 			return time.Hour, maxDelay > 0
 		}
 		return time.Nanosecond, maxDelay > 0

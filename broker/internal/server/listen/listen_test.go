@@ -303,7 +303,8 @@ func TestPanicsAreContained(t *testing.T) {
 		}
 	}
 	c := connect(t, s)
-	if c.send("fine"); c.recv() != "fine" {
+	c.send("fine")
+	if c.recv() != "fine" {
 		t.Error("others are not served after a panic")
 	}
 }
@@ -387,7 +388,8 @@ func TestConnectionLimits(t *testing.T) {
 			s, _ := serveFake(t, newFake(t), o)
 			a, b := connect(t, s), connect(t, s)
 			for _, c := range []*client{a, b} {
-				if c.send("x"); c.recv() != "x" {
+				c.send("x")
+				if c.recv() != "x" {
 					t.Fatal("not served")
 				}
 			}
@@ -399,7 +401,8 @@ func TestConnectionLimits(t *testing.T) {
 			for deadline := time.Now().Add(hangTimeout); s.Conns() > 1 && time.Now().Before(deadline); {
 			}
 			c := connect(t, s)
-			if c.send("x"); c.recv() != "x" {
+			c.send("x")
+			if c.recv() != "x" {
 				t.Error("a freed slot was not reused")
 			}
 		})
@@ -666,7 +669,8 @@ func TestAcceptSurvivesErrors(t *testing.T) {
 	ours, clientEnd := net.Pipe()
 	ln.conns <- clientEnd
 	c := &client{ours, t}
-	if c.send("x"); c.recv() != "x" {
+	c.send("x")
+	if c.recv() != "x" {
 		t.Error("not served")
 	}
 	ours.Close()

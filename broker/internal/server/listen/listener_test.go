@@ -37,7 +37,8 @@ func TestListenersShareLimits(t *testing.T) {
 	}
 	for i, want := range []Peer{{Listener: "A", UID: -1}, {Listener: "B", UID: -1}} {
 		c := dial(listeners[i])
-		if c.send("x"); c.recv() != "x" {
+		c.send("x")
+		if c.recv() != "x" {
 			t.Error("not served")
 		}
 		if p := <-peers; p.Remote.String() != c.LocalAddr().String() || p.Listener != want.Listener || p.UID != want.UID || p.TLS != nil {
@@ -46,7 +47,8 @@ func TestListenersShareLimits(t *testing.T) {
 	}
 	dial(listeners[0]).wantClosed() // the third slot is reserved
 	c := dial(listeners[2])
-	if c.send("x"); c.recv() != "x" {
+	c.send("x")
+	if c.recv() != "x" {
 		t.Error("not served at the unix socket")
 	}
 	if p := <-peers; p.Listener != "HERE" || p.UID != os.Getuid() {

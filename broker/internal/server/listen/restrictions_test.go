@@ -42,15 +42,18 @@ func TestUnauthenticatedConnectionsAreRestricted(t *testing.T) {
 	large := strings.Repeat("x", 11)
 	a, b := connect(t, s), connect(t, s)
 	for _, c := range []*client{a, b} {
-		if c.send("x"); c.recv() != "x" {
+		c.send("x")
+		if c.recv() != "x" {
 			t.Error("not served")
 		}
 	}
 	connect(t, s).wantClosed() // the cap is half of MaxConns
-	if a.send("hello"); a.recv() != "hello" {
+	a.send("hello")
+	if a.recv() != "hello" {
 		t.Error("not served")
 	}
-	if a.send(large); a.recv() != large {
+	a.send(large)
+	if a.recv() != large {
 		t.Error("an authenticated connection is still restricted")
 	}
 	if c := connect(t, s); true {

@@ -147,7 +147,8 @@ func TestSendWithAndWithoutScratch(t *testing.T) {
 	for _, chunked := range []bool{false, true} {
 		for _, free := range []int64{0, 16 << 20} {
 			s, _, there := senderPair(t, time.Hour)
-			if s.scratch = (&scratch{size: free}); chunked {
+			s.scratch = (&scratch{size: free})
+			if chunked {
 				s.raw = nil
 			}
 			var o Out
@@ -199,7 +200,8 @@ func TestLentSpansReachTheirReaders(t *testing.T) {
 			testenv.Eventually(t, "the write blocks", func() bool { return here.writes.Load() > 0 })
 			finish = append(finish, func() {
 				if i%3 == 0 {
-					if _ = there.Close(); <-sent == nil {
+					_ = there.Close()
+					if <-sent == nil {
 						t.Error("a span was sent to a closed connection")
 					}
 					return

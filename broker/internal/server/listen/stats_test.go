@@ -34,7 +34,8 @@ func TestPanicInNewSession(t *testing.T) {
 		t.Errorf("%d panics; log:\n%s", s.Panics.Load(), log)
 	}
 	c := connect(t, s)
-	if c.send("fine"); c.recv() != "fine" {
+	c.send("fine")
+	if c.recv() != "fine" {
 		t.Error("others are not served after a panic")
 	}
 }

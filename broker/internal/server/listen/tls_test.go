@@ -179,7 +179,8 @@ func TestSilentCloseOfBrokerIsNotReported(t *testing.T) {
 	if err := d.silentClose(); err != io.EOF {
 		t.Error(err)
 	}
-	if d.SendsAlerts = false; d.silentClose() != errSilentClose {
+	d.SendsAlerts = false
+	if d.silentClose() != errSilentClose {
 		t.Error("a client's silent close is not reported")
 	}
 }

@@ -31,7 +31,8 @@ func TestWaitingForTheClientIsNotWork(t *testing.T) {
 			return calls%2 == 0
 		}
 		s := newTimedSocket(slowSocket{}, &w)
-		if _, _ = s.Read(call), s.Write(call); w.Take() != 4*time.Millisecond {
+		_, _ = s.Read(call), s.Write(call)
+		if w.Take() != 4*time.Millisecond {
 			t.Error("a bare socket is not charged for exactly its four calls")
 		}
 
@@ -44,15 +45,18 @@ func TestWaitingForTheClientIsNotWork(t *testing.T) {
 		}()
 		g := &tlsSocket{Conn: server}
 		reading := g.reading.now()
-		if _, _ = g.Read([]byte{0}); g.reading.now() != reading {
+		_, _ = g.Read([]byte{0})
+		if g.reading.now() != reading {
 			t.Errorf("a read beneath TLS counts for %v", g.reading.now()-reading)
 		}
 		writing := g.writing.now()
-		if _, _ = g.Write([]byte{1}); g.writing.now()-writing != unblockedWrite {
+		_, _ = g.Write([]byte{1})
+		if g.writing.now()-writing != unblockedWrite {
 			t.Errorf("a write beneath TLS counts for %v", g.writing.now()-writing)
 		}
 
-		if w.Add(time.Hour); w.Take() != maxMeasurement {
+		w.Add(time.Hour)
+		if w.Take() != maxMeasurement {
 			t.Error("a stall counts in full")
 		}
 	})

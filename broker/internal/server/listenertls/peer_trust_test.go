@@ -41,7 +41,8 @@ func TestKeyringSurvivesCrashes(t *testing.T) {
 	for limit, interrupted := 0, true; interrupted; limit++ {
 		mem, operations := disk.NewMem(), 0
 		k, _ := openKeyring(disk.Inject(mem, func(disk.Op, string) error {
-			if operations++; operations > limit {
+			operations++
+			if operations > limit {
 				return syscall.ENOSPC
 			}
 			return nil

@@ -75,7 +75,8 @@ func withHighWatermarks(r *Sources, all []groupLag) []groupLag {
 	remote := map[int32][]*groupLag{} // by leader
 	for i := range all {
 		end, leader := localHighWatermark(r, all[i].TopicPartition)
-		if all[i].end = end; leader != meta.NoBroker {
+		all[i].end = end
+		if leader != meta.NoBroker {
 			remote[leader] = append(remote[leader], &all[i])
 		}
 	}

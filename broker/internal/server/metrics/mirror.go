@@ -53,7 +53,8 @@ func OfMirror(state func() MirrorState) Stream {
 		for _, kind := range []string{"topic", "partition", "setting", "override", "broker", "group", "acl", "access", "quota", "rollback"} {
 			e.num("streambus_mirror_differences", float64(s.Differences[kind]), kind)
 		}
-		if e.num("streambus_mirror_offsets_staleness_seconds", s.OffsetsAge.Seconds()); s.MissingUsers >= 0 {
+		e.num("streambus_mirror_offsets_staleness_seconds", s.OffsetsAge.Seconds())
+		if s.MissingUsers >= 0 {
 			e.num("streambus_mirror_missing_users", float64(s.MissingUsers))
 		}
 	}

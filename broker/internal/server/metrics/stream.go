@@ -94,7 +94,8 @@ func (p *part) add(v float64, labels []string) {
 	} else {
 		*m.Gauge.Value = v
 	}
-	if p.used++; p.used == partSeries {
+	p.used++
+	if p.used == partSeries {
 		p.flush()
 	}
 }

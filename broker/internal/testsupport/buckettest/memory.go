@@ -43,7 +43,8 @@ func (m *Memory) Get(ctx context.Context, name string, offset, length int64) (io
 		return nil, fmt.Errorf("get %s: %w", name, bucket.ErrNotFound)
 	}
 	b := v.([]byte)
-	if b = b[min(offset, int64(len(b))):]; length != bucket.ToEnd {
+	b = b[min(offset, int64(len(b))):]
+	if length != bucket.ToEnd {
 		b = b[:min(length, int64(len(b)))]
 	}
 	return io.NopCloser(bytes.NewReader(b)), nil

@@ -55,7 +55,8 @@ func (c *OrdersCluster) ReplaceDisks(disks ...*disk.Mem) {
 		c.Brokers[i].Disconnect()
 	}
 	for i, b := range c.Brokers {
-		if b.Stop(); disks[i] != nil {
+		b.Stop()
+		if disks[i] != nil {
 			MemDisks.Store(c.Dirs[i], disks[i])
 		}
 	}

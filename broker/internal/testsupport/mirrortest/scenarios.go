@@ -147,7 +147,8 @@ func removedTombstones(e *env) {
 	forced := e.options()
 	forced.Force = true
 	err := e.cutover(forced)
-	if e.wantDifference(err, "copy of "+aborted); strings.Contains(err.Error(), deleted) {
+	e.wantDifference(err, "copy of "+aborted)
+	if strings.Contains(err.Error(), deleted) {
 		e.Errorf("the topic that was rebuilt still differs: %v", err)
 	}
 	e.target.wantSpan(deleted, 0, e.source.span(deleted).end)

@@ -49,7 +49,8 @@ func tick() {
 	watched.Lock()
 	defer watched.Unlock()
 	for t := range watched.seconds {
-		if watched.seconds[t]++; watched.seconds[t] > limit {
+		watched.seconds[t]++
+		if watched.seconds[t] > limit {
 			debug.SetTraceback("all")
 			panic(fmt.Sprintf("%s is still running after %d s and is assumed to hang", t.Name(), limit))
 		}

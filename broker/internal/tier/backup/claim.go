@@ -61,7 +61,8 @@ func Survey(ctx context.Context, s bucket.Store, listed []format.BackupID, now t
 			return u, err
 		}
 		u.Add(b.Image)
-		if owner = id.Number / ClaimStep; interval == 0 {
+		owner = id.Number / ClaimStep
+		if interval == 0 {
 			interval = time.Duration(b.IntervalMs) * time.Millisecond
 		}
 	}

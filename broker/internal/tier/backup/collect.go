@@ -194,7 +194,8 @@ func (c *Controller) audit(ctx context.Context) error {
 		return err
 	}
 	count := int64(len(r.Defects))
-	if c.repairing.Store(c.defects.Swap(count) != count && count > 0); count == 0 {
+	c.repairing.Store(c.defects.Swap(count) != count && count > 0)
+	if count == 0 {
 		return nil
 	}
 	c.Logger.Error("objects in the bucket are missing or corrupt; the leaders upload again what they still have, and "+

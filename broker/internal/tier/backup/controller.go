@@ -242,7 +242,8 @@ func (c *Controller) initialize(ctx context.Context, state meta.Backup) error {
 func (c *Controller) replace(ctx context.Context, old, state meta.Backup, more ...func(*meta.Image) meta.Change) (
 	before *meta.Image, err error) {
 	err = c.Metadata.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
-		if before = i; i.Tiers.Backup != old || !i.Tiered() {
+		before = i
+		if i.Tiers.Backup != old || !i.Tiered() {
 			return nil, errChanged
 		}
 		changes := []meta.Change{meta.SetBackup(state)}

@@ -155,7 +155,8 @@ func ReadContents(ctx context.Context, s bucket.Store, i *meta.Image, at meta.Ti
 	}
 	c.Objects = append(c.Objects, m.Objects...)
 	for _, o := range c.Objects {
-		if c.sizes[p.Log(o)] = o.Size; o.TableSize > 0 {
+		c.sizes[p.Log(o)] = o.Size
+		if o.TableSize > 0 {
 			c.sizes[p.Chunks(o)] = o.TableSize
 		}
 	}
@@ -241,7 +242,8 @@ func walk(ctx context.Context, s bucket.Store, other func(bucket.Object) error, 
 		if groups[at] == nil {
 			order = append(order, at)
 		}
-		if groups[at], held = append(groups[at], entry{o, parsed}), held+1; held == walkEntries {
+		groups[at], held = append(groups[at], entry{o, parsed}), held+1
+		if held == walkEntries {
 			return flush()
 		}
 		return nil

@@ -87,13 +87,15 @@ func (d *download) Read(p []byte) (n int, err error) {
 			}
 		}
 		n, err = d.body.Read(p)
-		if d.offset += int64(n); d.left != bucket.ToEnd {
+		d.offset += int64(n)
+		if d.left != bucket.ToEnd {
 			d.left -= int64(n)
 		}
 		if err == nil || err == io.EOF {
 			return true, err
 		}
-		if d.Close(); n > 0 {
+		d.Close()
+		if n > 0 {
 			return true, nil
 		}
 		return false, err

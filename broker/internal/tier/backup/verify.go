@@ -147,7 +147,8 @@ func (v *verification) finish(ctx context.Context, at meta.TierKey) error {
 		if v.Archived && errors.Is(err, bucket.ErrArchived) {
 			err = &Defect{name, bucket.ErrArchived}
 		}
-		if bad[name] = err != nil; err == nil {
+		bad[name] = err != nil
+		if err == nil {
 			v.mu.Lock()
 			v.Objects, v.Bytes = v.Objects+1, v.Bytes+max(sizes[name], 0)
 			v.mu.Unlock()
@@ -179,7 +180,8 @@ func (v *verification) finish(ctx context.Context, at meta.TierKey) error {
 func (v *verification) advance(bytes int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.done += bytes; v.Progress != nil {
+	v.done += bytes
+	if v.Progress != nil {
 		v.Progress(v.done, v.total)
 	}
 }

@@ -78,7 +78,8 @@ func TestTableDescribesTheBatches(t *testing.T) {
 		if err := c.Verify(b); err != nil || c.MaxTimestamp != batch.Batch(b).MaxTimestamp() {
 			t.Errorf("%+v: %v", c, err)
 		}
-		if b[12]++; c.Verify(b) == nil {
+		b[12]++
+		if c.Verify(b) == nil {
 			t.Error("a changed leader epoch passed")
 		}
 	}
@@ -165,7 +166,8 @@ func TestEveryFlippedBitAndTruncationIsDetected(t *testing.T) {
 		}
 		for i := range 8 * len(d.valid) {
 			b := bytes.Clone(d.valid)
-			if b[i/8] ^= 1 << (i % 8); d.decode(b) == nil || d.decode(d.valid[:i/8]) == nil {
+			b[i/8] ^= 1 << (i % 8)
+			if d.decode(b) == nil || d.decode(d.valid[:i/8]) == nil {
 				t.Fatalf("%s: a change at byte %d passed", name, i/8)
 			}
 		}

@@ -221,7 +221,8 @@ func DecodePage(ref PageRef, b []byte) (*Page, error) {
 	if err := unseal(b, p); err != nil {
 		return nil, err
 	}
-	if ref.Clipped = ClippedSizeOf(p.Objects); len(p.Objects) == 0 || summarize(p.Objects, ref.Stamp, b) != ref {
+	ref.Clipped = ClippedSizeOf(p.Objects)
+	if len(p.Objects) == 0 || summarize(p.Objects, ref.Stamp, b) != ref {
 		return nil, corrupt("the page does not match the manifest's entry")
 	}
 	if err := checkObjects(p.Objects, 0); err != nil {

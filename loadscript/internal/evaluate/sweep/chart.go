@@ -173,7 +173,8 @@ func (s *Sweep) newCanvas() *canvas {
 	for _, l := range s.lines {
 		for _, p := range l.points {
 			f := p.figures(s.metric)
-			if rate = max(rate, f.achieved.Median); f.achieved.N == 0 {
+			rate = max(rate, f.achieved.Median)
+			if f.achieved.N == 0 {
 				rate = max(rate, p.rate)
 			}
 			latencies = slices.Concat(latencies, f.p50.Values, f.p99.Values)

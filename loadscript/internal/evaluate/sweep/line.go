@@ -188,7 +188,8 @@ func (l *line) finding(o *Options) (f finding) {
 	}
 	f.atLeast, f.note = unfinished || above.status() == Generator || above.worst().incident, describe(above)+f.note
 	if f.highest == nil && !unfinished {
-		if f.code = plan.Worse(f.code, plan.ExitThreshold); above.status() == Generator {
+		f.code = plan.Worse(f.code, plan.ExitThreshold)
+		if above.status() == Generator {
 			f.code = plan.Worse(f.code, plan.ExitInvalid)
 		}
 	}

@@ -72,7 +72,8 @@ func (s *Sweep) writePage(w io.Writer) error {
 		for _, point := range l.points {
 			v.Rows = append(v.Rows, s.row(point))
 			for _, r := range point.runs {
-				if p.Shared = p.Shared || r.shared; !r.started.IsZero() {
+				p.Shared = p.Shared || r.shared
+				if !r.started.IsZero() {
 					times = append(times, r.started)
 				}
 			}

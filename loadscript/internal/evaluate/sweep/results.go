@@ -163,7 +163,8 @@ func (s *Sweep) writeCSV(w io.Writer) error {
 				achieved = strconv.FormatFloat(f.achieved.Median, 'f', 1, 64)
 			}
 			if p == found.highest {
-				if highest = "yes"; found.atLeast {
+				highest = "yes"
+				if found.atLeast {
 					highest = "at least"
 				}
 			}

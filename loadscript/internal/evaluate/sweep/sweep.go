@@ -121,7 +121,8 @@ type Estimate struct {
 // Estimate plays the rest of the sweep against a cluster with an assumed limit.
 func (s *Sweep) Estimate() (e Estimate) {
 	if len(s.opts.Rates) == 0 {
-		if e.Assumed = assumedLimit; s.opts.MaxRate > 0 {
+		e.Assumed = assumedLimit
+		if s.opts.MaxRate > 0 {
 			e.Assumed = round(s.opts.MaxRate * (1 - tolerance)) // the longest search
 		}
 	}
@@ -194,7 +195,8 @@ func (s *Sweep) Run(ctx context.Context) error {
 			return false
 		}
 		left, about := s.Estimate(), ""
-		if done++; left.Assumed > 0 {
+		done++
+		if left.Assumed > 0 {
 			about = "about "
 		}
 		report.Printf(s.opts.Log, "run %d of %s%d (%[2]s%[4]s left): %s at %s\n", done, about, done-1+left.Runs,

@@ -267,7 +267,8 @@ func TestSearch(t *testing.T) {
 		{0, 0, []float64{1000, 500, 250, 125, 62.5, 31.2, 31.2}},
 	} {
 		m := &model{limit: c.limit, spoil: slow}
-		if sweepOf(t, t.Context(), Options{MaxRate: c.most}, m.variant()); !slices.Equal(m.rates, c.want) {
+		sweepOf(t, t.Context(), Options{MaxRate: c.most}, m.variant())
+		if !slices.Equal(m.rates, c.want) {
 			t.Errorf("limit %v: ran %v, want %v", c.limit, m.rates, c.want)
 		}
 	}

@@ -93,7 +93,8 @@ func (v *Variant) directory() (prefix, whole string) {
 func digest(w io.Writer, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		if fmt.Fprint(w, v.IsNil()); !v.IsNil() {
+		fmt.Fprint(w, v.IsNil())
+		if !v.IsNil() {
 			digest(w, v.Elem())
 		}
 	case reflect.Struct:
@@ -101,7 +102,8 @@ func digest(w io.Writer, v reflect.Value) {
 			digest(w, v.Field(i))
 		}
 	case reflect.Slice:
-		if fmt.Fprintf(w, "%d:", v.Len()); v.Type().Elem().Kind() == reflect.Uint8 {
+		fmt.Fprintf(w, "%d:", v.Len())
+		if v.Type().Elem().Kind() == reflect.Uint8 {
 			_, _ = w.Write(v.Bytes()) // a hash does not fail
 			return
 		}

@@ -149,7 +149,8 @@ func (w *Watcher) probe(ctx context.Context, id int32, p *peer) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if p.probed, p.responds = false, err == nil; p.responds {
+	p.probed, p.responds = false, err == nil
+	if p.responds {
 		p.respondedAt = time.Now()
 	}
 }
@@ -163,7 +164,8 @@ func (w *Watcher) fetchMetadata(ctx context.Context) {
 	resp, err := req.RequestWith(ctx, w.client)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.fetching = false; err != nil {
+	w.fetching = false
+	if err != nil {
 		return // the probes show which brokers are unreachable
 	}
 	for _, p := range w.brokers {

@@ -101,7 +101,8 @@ func (g *gap) search(lo, hi, start, next, end int64) (left, uncertain int64) {
 		hole := spans{runs: []span{{lo: lo, hi: hi}}}
 		hole.minus(g.aborted, func(lo, hi int64) { uncertain += hi - lo })
 	})
-	if uncertain = min(uncertain, hi-lo-left); !g.reader.committed {
+	uncertain = min(uncertain, hi-lo-left)
+	if !g.reader.committed {
 		return left + uncertain, 0
 	}
 	return left, uncertain

@@ -178,12 +178,14 @@ func (g *ShareGroup) Delivered(d Delivery) {
 		g.counts.Redeliveries++
 	}
 	if a == nil {
-		if a = new(attempts); p.newest != nil {
+		a = new(attempts)
+		if p.newest != nil {
 			a.key, a.keyed = string(d.Key), d.Key != nil
 		}
 		p.open[d.Offset] = a
 	}
-	if a.lost = len(p.lost); d.Count >= a.count {
+	a.lost = len(p.lost)
+	if d.Count >= a.count {
 		a.count, a.broker = d.Count, d.Broker
 	}
 }
@@ -214,7 +216,8 @@ func (g *ShareGroup) Acknowledging(partition int32, offset int64, ack AckType) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if a := g.parts[partition].open[offset]; a != nil {
-		if a.acked = a.acquisition; ack != Release {
+		a.acked = a.acquisition
+		if ack != Release {
 			if !a.sent[Accept] && !a.sent[Reject] {
 				a.overtaken = g.parts[partition].overtakenBy(offset, a)
 			}

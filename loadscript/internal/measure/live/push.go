@@ -82,7 +82,8 @@ func (p *Pusher) run(ctx context.Context, report func(error)) {
 			p.sample(time.Now())
 		case <-again:
 		}
-		if again = nil; !p.send(ctx) {
+		again = nil
+		if !p.send(ctx) {
 			again = time.After(p.retry)
 		}
 		if p.err != nil && !reported && ctx.Err() == nil {
@@ -139,7 +140,8 @@ func (p *Pusher) send(ctx context.Context) bool {
 		if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 			return false // Close sends it
 		}
-		if p.err = err; err != nil && retriable {
+		p.err = err
+		if err != nil && retriable {
 			p.retry = backoff.Next(p.retry, firstRetry, lastRetry)
 			return false
 		}

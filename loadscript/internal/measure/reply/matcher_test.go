@@ -11,7 +11,8 @@ func TestOutcomes(t *testing.T) {
 	m := NewMatcher("out", 2, 100, 10)
 	m.Probe(Request{ID: []byte("answered"), Want: 1}) // both have the ID of a later request
 	m.Probe(Request{ID: []byte("slow probe"), Want: 1})
-	if m.Reply(Reply{Topic: "out", ID: []byte("answered")}, 0); m.PendingProbes() != 1 {
+	m.Reply(Reply{Topic: "out", ID: []byte("answered")}, 0)
+	if m.PendingProbes() != 1 {
 		t.Errorf("%d pending probes, want 1", m.PendingProbes())
 	}
 	m.Start()
@@ -81,7 +82,8 @@ func TestMemoryIsBounded(t *testing.T) {
 		m.Start()
 		for i := range int64(n) {
 			id := strconv.AppendInt(nil, i, 10)
-			if m.Request(Request{ID: id, Want: 1, Slot: 0, Intended: i}, i); c.answer {
+			m.Request(Request{ID: id, Want: 1, Slot: 0, Intended: i}, i)
+			if c.answer {
 				m.Reply(Reply{Topic: "out", ID: id}, i)
 			}
 			if len(m.requests) > 2*limit || cap(m.active) > 4*limit || m.saved > 5*limit {

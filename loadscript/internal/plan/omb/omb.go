@@ -397,7 +397,8 @@ func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 	p := &plan.Plan{Script: r.path, Title: "workload of the Open Messaging Benchmark: " + name}
 	value := plan.Value{Kind: "bytes", Size: w.MessageSize, Compressible: 1 - w.RandomBytesRatio}
 	if !w.UseRandomizedPayloads {
-		if value = (plan.Value{Kind: "pool", Size: w.MessageSize, Path: w.PayloadFile}); len(r.errors) == 0 {
+		value = (plan.Value{Kind: "pool", Size: w.MessageSize, Path: w.PayloadFile})
+		if len(r.errors) == 0 {
 			value.Pool = [][]byte{r.payload(w)}
 		}
 	}

@@ -199,7 +199,8 @@ func (s *session) print(thread *starlark.Thread, msg string) {
 			break
 		}
 	}
-	if s.printed++; s.printed <= maxPrints {
+	s.printed++
+	if s.printed <= maxPrints {
 		fmt.Fprintf(s.opts.Print, "%s%s\n", where, clean(diag.Clip(msg, 10_000)))
 	} else if s.printed == maxPrints+1 {
 		fmt.Fprintf(s.opts.Print, "%sprint: output truncated after %d lines\n", where, maxPrints)

@@ -376,7 +376,8 @@ func TestTables(t *testing.T) {
 			}
 			if p.Default != nil {
 				c := &conv{elem: -1}
-				if p.Type.unpack(c, p.Default); len(c.problems) > 0 {
+				p.Type.unpack(c, p.Default)
+				if len(c.problems) > 0 {
 					t.Errorf("%s: the default of %s is wrong: %s", b.Name, p.Name, c.problems[0].msg)
 				}
 			}

@@ -96,7 +96,8 @@ func (t *tree) reject(msg string) plan.Value {
 }
 
 func (t *tree) value(v starlark.Value, depth int) plan.Value {
-	if t.nodes++; t.nodes > maxTreeNodes || depth > maxTreeDepth {
+	t.nodes++
+	if t.nodes > maxTreeNodes || depth > maxTreeDepth {
 		if t.nodes > maxTreeNodes+1 {
 			return plan.Value{} // already reported
 		}

@@ -197,7 +197,8 @@ func freePorts(n int) (found reservation, err error) {
 			}
 			_ = held.Close()
 		}
-		if taken++; taken == 100+n {
+		taken++
+		if taken == 100+n {
 			found.close()
 			return reservation{}, fmt.Errorf("cluster: finding a free port: %w", err)
 		}

@@ -86,7 +86,8 @@ func (b *Broker) reorder() {
 		if held == nil || req.Topics[0].Partitions[0].Partition != held.Topics[0].Partitions[0].Partition {
 			return nil, nil, false
 		}
-		if passed++; passed == successors {
+		passed++
+		if passed == successors {
 			late := held
 			b.wg.Go(func() { b.store(late) })
 		}
@@ -128,7 +129,8 @@ func (b *Broker) undo(commit bool) {
 		if req.Commit != commit {
 			return nil, nil, false
 		}
-		if ends++; ends == undoAt {
+		ends++
+		if ends == undoAt {
 			req.Commit = !commit
 			b.injected.Add(1)
 		}

@@ -120,12 +120,16 @@ func (p *encoded) generate(nowNs int64) (null bool) {
 		document = appendString(document[:0], p.text)
 	}
 	body, err := p.encoder.Append(p.next.body[:0], document)
-	if p.next = (encoding{document, body}); err == nil {
+	p.next = (encoding{document, body})
+	if err == nil {
 		p.valid, p.next = p.next, p.valid
-	} else if p.mismatches++; p.firstErr == nil {
-		p.firstErr = fmt.Errorf("%.60s does not match the schema: %w", document, err)
-		if p.source.unmet != "" {
-			p.firstErr = fmt.Errorf("%s: %w", p.source.unmet, p.firstErr)
+	} else {
+		p.mismatches++
+		if p.firstErr == nil {
+			p.firstErr = fmt.Errorf("%.60s does not match the schema: %w", document, err)
+			if p.source.unmet != "" {
+				p.firstErr = fmt.Errorf("%s: %w", p.source.unmet, p.firstErr)
+			}
 		}
 	}
 	return false

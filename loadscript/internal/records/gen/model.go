@@ -39,7 +39,8 @@ func (c compiler) sampler(v plan.Value) (*sampler, error) {
 	root := nodes{}.of(s)
 	for _, f := range v.Fields {
 		o := override{compiler: c, value: f.Value, visiting: map[*node]bool{}}
-		if root = o.apply(root, f.Name, false); o.err != nil {
+		root = o.apply(root, f.Name, false)
+		if o.err != nil {
 			return nil, o.err
 		}
 		if root == nil {
@@ -208,7 +209,8 @@ func (n *node) explain(path []string, seen map[*node]bool) string {
 			if cause != nil || child.cost < impossible {
 				return
 			}
-			if cause = child; name != "" && !n.Wrapper {
+			cause = child
+			if name != "" && !n.Wrapper {
 				path = append(path, name)
 			}
 		})

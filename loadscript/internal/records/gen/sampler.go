@@ -143,7 +143,8 @@ func (p *sampler) array(n *node, lean bool) bool {
 		if (n.Unique && p.drawUnique(n, item, base, lean)) || (!n.Unique && p.draw(item, lean)) {
 			continue
 		}
-		if p.out = p.out[:at]; int64(i) < n.Min {
+		p.out = p.out[:at]
+		if int64(i) < n.Min {
 			return false
 		}
 		break
@@ -201,7 +202,8 @@ func (p *sampler) object(n *node, lean bool) bool {
 		if !f.Optional {
 			return false
 		}
-		if p.out = p.out[:at]; n.Max > 0 {
+		p.out = p.out[:at]
+		if n.Max > 0 {
 			p.seen = p.seen[:len(p.seen)-1]
 		}
 	}
@@ -209,11 +211,13 @@ func (p *sampler) object(n *node, lean bool) bool {
 		at := len(p.out)
 		p.separate('{')
 		if p.drawUnique(n, n.keys, base, lean) {
-			if p.out = append(p.out, ':'); p.draw(n.items, lean) {
+			p.out = append(p.out, ':')
+			if p.draw(n.items, lean) {
 				continue
 			}
 		}
-		if p.out = p.out[:at]; int64(i) < n.Min {
+		p.out = p.out[:at]
+		if int64(i) < n.Min {
 			return false
 		}
 		break

@@ -117,7 +117,8 @@ func TestLeavesMean(t *testing.T) {
 		if d != want || len(d.Word) != 12 {
 			t.Errorf("got %+v, want %+v", d, want)
 		}
-		if ids[d.ID] = true; len(d.ID) != 36 || d.ID[14] != '4' || !strings.ContainsRune("89ab", rune(d.ID[19])) {
+		ids[d.ID] = true
+		if len(d.ID) != 36 || d.ID[14] != '4' || !strings.ContainsRune("89ab", rune(d.ID[19])) {
 			t.Errorf("%q is no random UUID", d.ID)
 		}
 	}

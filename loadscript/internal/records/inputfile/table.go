@@ -39,7 +39,8 @@ func NewTable(text []byte, skip int) *Table {
 	t := &Table{text: text}
 	body, delimiter := CutSeparatorLine(text)
 	t.drop(max(skip, bytes.Count(text[:len(text)-len(body)], []byte("\n"))))
-	if t.delimiter = delimiter; delimiter == 0 {
+	t.delimiter = delimiter
+	if delimiter == 0 {
 		t.guessDelimiter()
 	}
 	if skip == FindHeader {

@@ -215,7 +215,8 @@ func underReplicated(meta *kmsg.MetadataResponse) error {
 					lagging = append(lagging, id)
 				}
 			}
-			if count++; count == 1 {
+			count++
+			if count == 1 {
 				first = fmt.Sprintf("%s/%d with leader %d, replicas %v and ISR %v", *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 			}
 		}

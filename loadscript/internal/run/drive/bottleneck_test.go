@@ -138,7 +138,8 @@ func TestBottlenecks(t *testing.T) {
 	throttleOnce := func(b *fakeBroker) {
 		fetches := 0
 		b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
-			if fetches++; fetches < 200 {
+			fetches++
+			if fetches < 200 {
 				return nil, nil, false
 			}
 			resp := r.ResponseKind().(*kmsg.FetchResponse)

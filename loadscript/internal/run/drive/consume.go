@@ -377,7 +377,8 @@ func (f *consumeFlow) segmentBacklog() (n int64) {
 	defer f.assignment.mu.Unlock()
 	for p := range f.assignment.owners {
 		rest := max(f.topic.ends.high[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
-		if n += rest; rest == 0 {
+		n += rest
+		if rest == 0 {
 			f.reader.Complete(p)
 		}
 	}

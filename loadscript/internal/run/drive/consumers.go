@@ -186,7 +186,8 @@ func (fs consumers) awaitAssignment(ctx *setup.IdleContext) error {
 			if f.run.opts.Segment.Distributed() {
 				interval = 100 * time.Millisecond // each check is a request
 				members, now := f.checkStable(ctx)
-				if state = cmp.Or(now, state); members > joined {
+				state = cmp.Or(now, state)
+				if members > joined {
 					joined = members
 					ctx.Progress(joined, f.groupSize(), "members have joined "+f.name())
 				}

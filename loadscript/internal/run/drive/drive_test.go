@@ -284,7 +284,8 @@ func TestReadersThatAreBehind(t *testing.T) {
 		sc.Backlog = c.backlog
 		f := &topicState{partitions: 2}
 		r := &consumeFlow{plan: &plan.Consume{Group: "g"}, topic: f, assignment: assignment{seen: map[int32]bool{0: true}}}
-		if r.assignment.seen[1] = c.alive; !c.alive {
+		r.assignment.seen[1] = c.alive
+		if !c.alive {
 			delete(r.assignment.seen, 1)
 		}
 		if c.limited {

@@ -378,7 +378,8 @@ func (f *consumeFlow) reassign(member int, changed map[string][]int32, by int) {
 	at, known := f.run.clocks.Elapsed()
 	started := known && at >= 0 // segments know the start in advance
 	if by < 0 {
-		if a.revoked += n; !started {
+		a.revoked += n
+		if !started {
 			a.earlyRevoke = true
 			return
 		}

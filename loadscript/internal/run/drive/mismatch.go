@@ -15,7 +15,8 @@ func (s *scenario) checkSchemas() {
 	add := func(topic string, generators ...*gen.Values) {
 		for _, g := range generators {
 			n, err := g.Mismatches()
-			if total += n; first == nil && err != nil {
+			total += n
+			if first == nil && err != nil {
 				first = fmt.Errorf("topic %s: %w", topic, err)
 			}
 		}

@@ -208,7 +208,8 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 		w.warnIfAbsent(ctx)
 	}
 	notes, err := s.links.open()
-	if s.outcome.Notes = append(s.outcome.Notes, notes...); err != nil {
+	s.outcome.Notes = append(s.outcome.Notes, notes...)
+	if err != nil {
 		return err
 	}
 	s.checkRepeatedIDs()

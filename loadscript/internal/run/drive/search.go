@@ -186,7 +186,8 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	}
 	for _, t := range e.SLO {
 		got := evaluator.Threshold(&r, t)
-		if r.Thresholds = append(r.Thresholds, got); got.Pass {
+		r.Thresholds = append(r.Thresholds, got)
+		if got.Pass {
 			details = append(details, fmt.Sprintf("%s: %s", t.Expr, got.Shown))
 		} else {
 			fail(fmt.Sprintf("%s does not hold: %s", t.Expr, got.Shown))

@@ -141,7 +141,8 @@ func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
 		last = cmp.Or(fetches.Err(), last)
 		kclient.BackOff(client, fetches)
 		fetches.EachRecord(func(r *kgo.Record) {
-			if a.consumers.deadLetter(r); r.Offset+1 == ends[r.Partition] {
+			a.consumers.deadLetter(r)
+			if r.Offset+1 == ends[r.Partition] {
 				left--
 			}
 		})

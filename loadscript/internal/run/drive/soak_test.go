@@ -88,7 +88,8 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 		}
 		res := Run(t.Context(), p, opts)
 		sc := res.Scenarios[0]
-		if expectReason(t, sc, "retention deleted"); len(sc.Reasons) != 1 {
+		expectReason(t, sc, "retention deleted")
+		if len(sc.Reasons) != 1 {
 			t.Errorf("reasons %q", sc.Reasons)
 		}
 		records := int64(length / every)

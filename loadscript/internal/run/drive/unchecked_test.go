@@ -143,7 +143,8 @@ func TestOnlyASmallExplicitFlowMayBeMalformed(t *testing.T) {
 				res := Run(t.Context(), p, options(b, Options{SkipTopicCheck: c.skip}))
 				stored := b.PartitionInfo("t", 0).HighWatermark
 				if c.refused {
-					if expect(t, res, plan.ExitConfig); stored != 1 {
+					expect(t, res, plan.ExitConfig)
+					if stored != 1 {
 						t.Errorf("the topic has %d records", stored)
 					}
 					return
@@ -151,7 +152,8 @@ func TestOnlyASmallExplicitFlowMayBeMalformed(t *testing.T) {
 				malformed := 0
 				for stored > 0 {
 					for _, r := range client.PollFetches(t.Context()).Records() {
-						if stored--; r.Value[0] != '{' {
+						stored--
+						if r.Value[0] != '{' {
 							malformed++
 						}
 					}

@@ -25,7 +25,8 @@ func readTo(c *kfake.Cluster, partitions int, offset int64) <-chan struct{} {
 				if p.FetchOffset < offset || read[p.Partition] {
 					continue
 				}
-				if read[p.Partition] = true; len(read) == partitions {
+				read[p.Partition] = true
+				if len(read) == partitions {
 					close(done)
 				}
 			}

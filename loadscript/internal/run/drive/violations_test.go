@@ -107,7 +107,8 @@ func TestLossAndRetention(t *testing.T) {
 				res := runDuring(t, opts, slowLoad(plan.Config{Name: "retention.bytes", Value: "1000000000"}), time.Second, func() {
 					withhold.Store(true)
 					time.Sleep(4 * time.Second)
-					if skipTo.Store(80); expired {
+					skipTo.Store(80)
+					if expired {
 						trim(80)
 					}
 					withhold.Store(false)

@@ -586,7 +586,8 @@ func BenchmarkThroughput(b *testing.B) {
 		if _, err := c.Write(frame); err != nil {
 			b.Fatal(err)
 		}
-		if sent++; sent > 1 {
+		sent++
+		if sent > 1 {
 			if _, err := readFrame(c); err != nil {
 				b.Fatal(err)
 			}

@@ -30,7 +30,8 @@ func named(key, version int16) kmsg.Response {
 		b.NodeID, b.Host, b.Port = 3, "far", 9092
 		r.Brokers = append(r.Brokers, b)
 	case *kmsg.FindCoordinatorResponse:
-		if r.Host, r.Port, r.NodeID = "far", 9092, 3; version > 3 {
+		r.Host, r.Port, r.NodeID = "far", 9092, 3
+		if version > 3 {
 			c := kmsg.NewFindCoordinatorResponseCoordinator()
 			c.Key, c.Host, c.Port, c.NodeID = "g", "far", 9092, 3
 			r.Coordinators = append(r.Coordinators, c)

@@ -340,7 +340,8 @@ func (r *memberSet) assignor(offered []string) string {
 		if !slices.Contains(offered, name) { // empty, or no longer configured since a restart
 			continue
 		}
-		if votes[name]++; votes[name] > votes[best] {
+		votes[name]++
+		if votes[name] > votes[best] {
 			best = name
 		}
 	}

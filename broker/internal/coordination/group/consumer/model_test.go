@@ -124,7 +124,8 @@ func (m *model) check(t fatal) {
 		m.epochs[id] = mem.epoch
 		had += len(mem.assigned) + len(mem.revoking)
 	}
-	if m.steps++; m.steps%m.restoreEvery == 0 {
+	m.steps++
+	if m.steps%m.restoreEvery == 0 {
 		checkTotals(t, m.g)
 		m.checkRestore(t)
 	}

@@ -13,7 +13,8 @@ type Reasons struct {
 
 // Add records an event.
 func (r *Reasons) Add(text string) {
-	if r.Count++; r.Count == 1 {
+	r.Count++
+	if r.Count == 1 {
 		r.First = text
 	}
 }

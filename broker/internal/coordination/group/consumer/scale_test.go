@@ -86,7 +86,8 @@ func TestLargeGroupBatchesJoins(t *testing.T) {
 	s.heartbeat(t, full("late", JoinEpoch))
 	before := s.assignments
 	s.image = s.image.With(2, "t", Topic{ID{1}, 3000})
-	if s.heartbeat(t, minimal("m0", s.members.byID["m0"].epoch)); s.assignments != before+1 {
+	s.heartbeat(t, minimal("m0", s.members.byID["m0"].epoch))
+	if s.assignments != before+1 {
 		t.Error("new partitions wait for the interval")
 	}
 }
@@ -138,7 +139,8 @@ func TestPatternVisitsOnlyChanges(t *testing.T) {
 		t.Errorf("subscribed to %v after %d calls of the new filter", got, changed.calls)
 	}
 	s.image = s.image.Without(s.image.version+1, "new")
-	if s.notice(t, changed); s.IsSubscribed("new") {
+	s.notice(t, changed)
+	if s.IsSubscribed("new") {
 		t.Error("subscribed to a deleted topic")
 	}
 }

@@ -94,7 +94,8 @@ func (re *regex) match(now *Image) (changed bool) {
 		}
 		changed = true
 	}
-	if re.image = *now; changed {
+	re.image = *now
+	if changed {
 		re.matched = slices.DeleteFunc(re.matched, func(name string) bool { _, exists := now.Topic(name); return !exists })
 		slices.Sort(re.matched)
 	}

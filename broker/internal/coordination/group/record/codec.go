@@ -150,7 +150,8 @@ func list[T any](c *codec, v *[]T, minSize int, visit func(*codec, *T)) {
 		*v = make([]T, n)
 	}
 	for i := range *v {
-		if visit(c, &(*v)[i]); c.err != nil {
+		visit(c, &(*v)[i])
+		if c.err != nil {
 			return
 		}
 	}
@@ -193,7 +194,8 @@ func (c *codec) tags(known ...tag) {
 		for _, t := range known {
 			if t.n == number && sub.err == nil {
 				t.visit(&sub)
-				if c.err = sub.err; len(sub.b) > 0 {
+				c.err = sub.err
+				if len(sub.b) > 0 {
 					c.fail("%d trailing bytes in tagged field %d", len(sub.b), number)
 				}
 			}

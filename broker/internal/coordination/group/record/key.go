@@ -71,7 +71,8 @@ func (k Key) Append(dst []byte) ([]byte, error) {
 // Errors: ErrRecord.
 func DecodeKey(b []byte) (k Key, known bool, err error) {
 	c := codec{b: b}
-	if known = k.visit(&c); c.err != nil {
+	known = k.visit(&c)
+	if c.err != nil {
 		return k, known, fmt.Errorf("key: %w", c.err)
 	}
 	if !known {

@@ -210,7 +210,8 @@ func (v *MemberValue) visit(c *codec, _ int16) {
 // visitClassic codes a nullable struct: the byte 1 and its fields, or -1 for null.
 func (v *MemberValue) visitClassic(c *codec) {
 	present := int8(1)
-	if c.i8(&present); present < 0 || c.err != nil {
+	c.i8(&present)
+	if present < 0 || c.err != nil {
 		return
 	}
 	if !c.writing {

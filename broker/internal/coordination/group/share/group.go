@@ -150,7 +150,8 @@ func (g *Group) Heartbeat(now time.Time, topics Topics, h Heartbeat) (consumer.R
 	}
 	m, changed, resubscribed := g.update(h)
 	wasSilent := m.silent
-	if m.silent = false; wasSilent {
+	m.silent = false
+	if wasSilent {
 		g.reasons.Add(m.label(h.Member) + " sends heartbeats again")
 	}
 	if resubscribed || wasSilent {
@@ -211,7 +212,8 @@ func (g *Group) update(h Heartbeat) (m *member, changed, resubscribed bool) {
 func (g *Group) subscribe(id string, topics []string) {
 	m := g.members[id]
 	for _, name := range m.Topics {
-		if g.subscribers[name]--; g.subscribers[name] == 0 {
+		g.subscribers[name]--
+		if g.subscribers[name] == 0 {
 			delete(g.subscribers, name)
 		}
 	}
@@ -291,7 +293,8 @@ func (g *Group) rank(id, topic string) (rank, n int) {
 	silent := g.members[id].silent
 	for other, m := range g.members {
 		if _, subscribed := slices.BinarySearch(m.Topics, topic); subscribed && (silent || !m.silent) {
-			if n++; other < id {
+			n++
+			if other < id {
 				rank++
 			}
 		}

@@ -110,7 +110,8 @@ func TestMembersConverge(t *testing.T) {
 			if lost {
 				return
 			}
-			if c.epoch = r.Epoch; r.HasAssignment {
+			c.epoch = r.Epoch
+			if r.HasAssignment {
 				c.assigned = r.Assigned
 			}
 			key := fmt.Sprint(id, r.Epoch)
@@ -187,7 +188,8 @@ func TestSilentMember(t *testing.T) {
 		var got [][]int32
 		for _, id := range members {
 			r, err := h.heartbeat(id, epochs[id], "jobs")
-			if epochs[id], got = r.Epoch, append(got, nil); err != nil {
+			epochs[id], got = r.Epoch, append(got, nil)
+			if err != nil {
 				t.Fatal(err)
 			}
 			for _, tp := range r.Assigned {
@@ -206,7 +208,8 @@ func TestSilentMember(t *testing.T) {
 		t.Fatalf("the deadline is after %v", h.now.Sub(began))
 	}
 	h.write(h.g.Tick(h.now, h.topics)...)
-	if beat("[[0] [1 2]]", "a", "b"); h.g.Len() != 3 {
+	beat("[[0] [1 2]]", "a", "b")
+	if h.g.Len() != 3 {
 		t.Fatal("a member was removed before its session timeout")
 	}
 	beat("[[2] [1]]", "c", "b")

@@ -98,7 +98,8 @@ func (n *network) call(ctx context.Context, to transport.Target, call int8, body
 	time.Sleep(roundTrip)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.calls++; to != n.at.Leader {
+	n.calls++
+	if to != n.at.Leader {
 		return nil, transport.ErrRefused
 	}
 	response, err := n.server.Handle(ctx, call, body)
@@ -139,7 +140,8 @@ func TestSavesAreBatched(t *testing.T) {
 				}
 			})
 		}
-		if wg.Wait(); n.calls > maxCalls+1 {
+		wg.Wait()
+		if n.calls > maxCalls+1 {
 			t.Errorf("%d calls for %d saves", n.calls, partitions)
 		}
 		if _, got := n.open(9); fmt.Sprint(got.State) != fmt.Sprint(saves[9].State) {

@@ -97,7 +97,8 @@ func (w *Window) Acquire(out []Delivery, f *Fetch, read Range, batches []Batch, 
 	at, more := read.First, true
 	for _, b := range batches {
 		a.skip(Range{at, b.First})
-		if at = max(at, b.First); b.Skip {
+		at = max(at, b.First)
+		if b.Skip {
 			a.skip(Range{at, b.Next})
 		} else if more = a.take(b, at); !more {
 			break
@@ -108,7 +109,8 @@ func (w *Window) Acquire(out []Delivery, f *Fetch, read Range, batches []Batch, 
 		a.skip(Range{at, read.Next})
 	}
 	if n := len(a.ranges); n > 0 {
-		if w.extend(a.ranges[n-1].Next); slices.Contains(a.skipped, true) {
+		w.extend(a.ranges[n-1].Next)
+		if slices.Contains(a.skipped, true) {
 			w.skipDeferred(a.skips)
 		}
 		w.rewrite(a.ranges, a.apply)
@@ -218,7 +220,8 @@ func (a *acquisition) lock(r Range, count int16, most int64) (whole bool) {
 	r.Next = r.First + batch.Offset(min(r.Len(), most))
 	a.ranges, a.skipped = append(a.ranges, r), append(a.skipped, false)
 	a.f.Records, a.f.acquired = a.f.Records-r.Len(), true
-	if a.w.Events.Delivered += r.Len(); count > 0 {
+	a.w.Events.Delivered += r.Len()
+	if count > 0 {
 		a.w.Events.Redelivered += r.Len()
 	}
 	if n := len(a.out); n > 0 && !a.f.split && a.out[n-1].Next == r.First && a.out[n-1].Count == count+1 {

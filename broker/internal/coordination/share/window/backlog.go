@@ -48,7 +48,8 @@ func (b *backlog) pop() (o batch.Offset, ok bool) {
 		return 0, false
 	}
 	o = b.offsets[b.head]
-	if b.head++; b.head > len(b.offsets)/2 {
+	b.head++
+	if b.head > len(b.offsets)/2 {
 		b.offsets, b.head = slices.Clone(b.waiting()), 0
 	}
 	return o, true
@@ -85,9 +86,12 @@ func (w *Window) tally() {
 		next := max(b.from, x.scanned)
 		if next < x.storedEnd {
 			t.unread = min(t.unread, next)
-		} else if w.forgetUnread(b); b.len() == 0 {
-			delete(x.backlogs, hash)
-			continue
+		} else {
+			w.forgetUnread(b)
+			if b.len() == 0 {
+				delete(x.backlogs, hash)
+				continue
+			}
 		}
 		t.floor, t.deferred = min(t.floor, b.first(x.scanned)), t.deferred+b.len()
 		t.bytes += backlogOverhead + 8*int64(cap(b.offsets))

@@ -58,7 +58,8 @@ func (w *Window) Encode() []byte {
 	}
 	for _, r := range w.runs {
 		if r.State == Acquired {
-			if r.State, r.Count, r.Owner = Available, r.Count-1, 0; !w.Ordered() {
+			r.State, r.Count, r.Owner = Available, r.Count-1, 0
+			if !w.Ordered() {
 				r.Due = time.Time{}
 			}
 		}
@@ -142,7 +143,8 @@ func Decode(start batch.Offset, runs []byte, now time.Time, p *Policy) (*Window,
 		if m <= 0 || count >= math.MaxInt16 || r.State == Done && count > 0 {
 			return nil, corrupt()
 		}
-		if b = b[n+1+m:]; flags&flagDue != 0 {
+		b = b[n+1+m:]
+		if flags&flagDue != 0 {
 			delta, n := binary.Varint(b)
 			if n <= 0 || r.State != Available {
 				return nil, corrupt()

@@ -72,7 +72,8 @@ func (m *model) grow(next batch.Offset) {
 }
 
 func (m *model) skip(o batch.Offset) {
-	if m.grow(o + 1); m.cells[o].state == Available {
+	m.grow(o + 1)
+	if m.cells[o].state == Available {
 		m.cells[o] = cell{state: Done}
 	}
 }
@@ -107,7 +108,8 @@ func (m *model) release(c *cell, backoff bool) {
 }
 
 func (m *model) kill(c *cell, cause State) {
-	if *c = (cell{state: cause, count: c.count}); !m.p.DeadLetters {
+	*c = (cell{state: cause, count: c.count})
+	if !m.p.DeadLetters {
 		*c = cell{state: Done}
 	}
 }
@@ -154,7 +156,8 @@ func (m *model) fetch(t *rapid.T) {
 		}
 		b := batches[i]
 		if b.First != open {
-			if open, limited = b.First, true; left <= 0 {
+			open, limited = b.First, true
+			if left <= 0 {
 				break
 			}
 		}
@@ -177,7 +180,8 @@ func (m *model) fetch(t *rapid.T) {
 		if f.Exact && left <= 0 || o >= fresh && room <= 0 && (f.Exact || limited) {
 			break
 		}
-		if m.grow(o + 1); o >= fresh {
+		m.grow(o + 1)
+		if o >= fresh {
 			room, limited = room-1, false
 		}
 		m.cells[o] = cell{state: Acquired, count: c.count + 1, owner: f.Owner, due: m.now.Add(m.p.LockDuration)}
@@ -222,7 +226,8 @@ func (m *model) acknowledge(t *rapid.T) {
 	for range rapid.IntRange(1, 2).Draw(t, "ranges") {
 		n := rapid.IntRange(1, 4).Draw(t, "offsets")
 		a := Ack{First: max(first, 0), Types: rapid.SliceOfN(kinds, n, n).Draw(t, "types")}
-		if a.Last = a.First + batch.Offset(n) - 1; rapid.Bool().Draw(t, "one type") {
+		a.Last = a.First + batch.Offset(n) - 1
+		if rapid.Bool().Draw(t, "one type") {
 			a.Types = a.Types[:1]
 		}
 		for o := a.First; o <= a.Last; o++ {
@@ -319,7 +324,8 @@ func (m *model) check(t *rapid.T) {
 	var due time.Time
 	at, last := m.w.Start(), Run{State: Done}
 	for _, r := range m.w.Runs() {
-		if last.Range = r.Range; r.First != at || r.Len() <= 0 || r == last {
+		last.Range = r.Range
+		if r.First != at || r.Len() <= 0 || r == last {
 			t.Fatalf("the runs are not contiguous and merged: %v", m.w.Runs())
 		}
 		for ; at < r.Next; at++ {

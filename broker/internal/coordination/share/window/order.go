@@ -66,7 +66,8 @@ func (w *Window) Configure(p *Policy) {
 	if p.Ordered == w.Ordered() {
 		return
 	}
-	if w.index = nil; p.Ordered {
+	w.index = nil
+	if p.Ordered {
 		w.index = newIndex(w.start)
 	}
 	if w.counts.Acquired > 0 { // only an ordered window stores them

@@ -174,7 +174,8 @@ func (m *orderModel) fetch() {
 			}
 			m.records[o].acquired = true
 			j := job{offset: o, until: m.now.Add(m.p.LockDuration)}
-			if j.unordered = !m.w.Ordered(); m.w.Ordered() {
+			j.unordered = !m.w.Ordered()
+			if m.w.Ordered() {
 				m.next.locks = append(m.next.locks, j)
 			} else {
 				m.run(j)
@@ -252,7 +253,8 @@ func (m *orderModel) save() {
 		return
 	}
 	s := m.next
-	if s.start, s.runs, s.version = m.durable.start, m.durable.runs, m.w.Version(); s.version != m.durable.version {
+	s.start, s.runs, s.version = m.durable.start, m.durable.runs, m.w.Version()
+	if s.version != m.durable.version {
 		s.start, s.runs = m.w.Start(), m.w.Encode()
 	}
 	m.saving, m.next = &s, snapshot{}
@@ -317,7 +319,8 @@ func (m *orderModel) failOver(how string) {
 	m.w.Trim(m.logStart)
 	for i, j := range m.jobs {
 		m.jobs[i].stale = true
-		if m.seen["outlasts a "+how]++; j.offset < m.logStart || m.records[j.offset].absent {
+		m.seen["outlasts a "+how]++
+		if j.offset < m.logStart || m.records[j.offset].absent {
 			m.seen["deleted while locked"]++
 		}
 	}
@@ -365,7 +368,8 @@ func (m *orderModel) compare() {
 		earlier = append(earlier, r)
 	}
 	if at, n := m.w.Blocker(&m.p); n > 0 {
-		if m.seen["look-ahead full"]++; m.runAt(m.w, at).Blocked {
+		m.seen["look-ahead full"]++
+		if m.runAt(m.w, at).Blocked {
 			m.violation("K4: the blocker %d is blocked itself", at)
 		}
 	} else if m.w.End() < m.end() && m.w.Counts().Unfinished() < m.p.MaxUnfinished && m.p.Delay == 0 &&

@@ -109,7 +109,8 @@ func (s *scan) add(b KeyedBatch) bool {
 	default:
 		for _, k := range b.Keys {
 			if s.at <= k.Offset && k.Offset < b.Next {
-				if s.skipTo(k.Offset); !s.stopped {
+				s.skipTo(k.Offset)
+				if !s.stopped {
 					s.record(k)
 				}
 			}
@@ -135,7 +136,8 @@ func (s *scan) record(k Key) {
 		s.enqueue(k, belongs && !fresh)
 		return
 	}
-	if b.offsets = append(b.offsets, k.Offset); fresh {
+	b.offsets = append(b.offsets, k.Offset)
+	if fresh {
 		s.blocked++
 	}
 	s.advance(k.Offset+1, deferred)
@@ -150,8 +152,11 @@ func (s *scan) enqueue(k Key, wasDeferred bool) {
 	if fresh || wasDeferred && w.runs[w.search(k.Offset)].State == Done || !w.runs[w.search(k.Offset)].finished() {
 		if k.Hash == NoKey || w.index.enqueue(k) {
 			s.room--
-		} else if v = blocked; fresh {
-			s.blocked, s.inRuns = s.blocked+1, s.inRuns+1
+		} else {
+			v = blocked
+			if fresh {
+				s.blocked, s.inRuns = s.blocked+1, s.inRuns+1
+			}
 		}
 	}
 	s.advance(k.Offset+1, v)
@@ -194,7 +199,8 @@ func (s *scan) apply() {
 		w.rewrite(rangesOf(s.undeferred), undefer)
 	}
 	for i, r := range s.ranges {
-		if w.extend(r.Next); s.verdicts[i] == deferred && r.Next > s.end {
+		w.extend(r.Next)
+		if s.verdicts[i] == deferred && r.Next > s.end {
 			w.runs[len(w.runs)-1].State = Done
 		}
 	}

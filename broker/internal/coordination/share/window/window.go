@@ -320,7 +320,8 @@ func (w *Window) Truncate(end batch.Offset) {
 func (w *Window) DeadLetters(limit int, skip map[batch.Offset]bool) (dead []Run) {
 	for _, r := range w.runs {
 		for o, next := r.First, r.Next; r.State.Dead() && o < next && len(dead) < limit; o++ {
-			if r.Range = (Range{o, o + 1}); !skip[o] {
+			r.Range = (Range{o, o + 1})
+			if !skip[o] {
 				dead = append(dead, r)
 			}
 		}
@@ -393,7 +394,8 @@ func (w *Window) push(r Run) {
 	n := len(w.runs)
 	if n == 0 && r.State == Done {
 		w.start = max(r.First, min(r.Next, w.totals().floor))
-		if r.First = w.start; r.Len() == 0 {
+		r.First = w.start
+		if r.Len() == 0 {
 			return
 		}
 	}

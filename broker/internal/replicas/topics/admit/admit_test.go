@@ -283,7 +283,8 @@ func TestUnreadableBatchesAreRejected(t *testing.T) {
 			t.Errorf("codec %d, valid batch: %v", c, err)
 		}
 		b := build(t, c, rec{now, "k"})
-		if b.Stamp(17, batch.NoEpoch); !errors.Is(func() error { _, err := rules(nil).Admit(b, now); return err }(), ErrRecord) {
+		b.Stamp(17, batch.NoEpoch)
+		if !errors.Is(func() error { _, err := rules(nil).Admit(b, now); return err }(), ErrRecord) {
 			t.Errorf("codec %d: base offset 17 was accepted", c)
 		}
 	}

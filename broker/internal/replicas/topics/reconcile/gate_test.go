@@ -135,7 +135,8 @@ func TestGate(t *testing.T) {
 
 func TestEmptyLogNeedsNoEvidence(t *testing.T) {
 	r := replicaWith(LogState{Open: true, Start: 50}, Verdict{})
-	if _, _ = Partition(r, 1, standings["unassigned"], 1, nil); len(r.removed) != 1 || r.removed[0].Copy != engine.NoCopy {
+	_, _ = Partition(r, 1, standings["unassigned"], 1, nil)
+	if len(r.removed) != 1 || r.removed[0].Copy != engine.NoCopy {
 		t.Errorf("%+v", r.removed)
 	}
 }

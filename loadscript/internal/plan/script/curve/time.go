@@ -74,7 +74,8 @@ func parseClock(cell string) (time.Duration, bool) {
 		if hours > 12 {
 			return 0, false
 		}
-		if hours = math.Mod(hours, 12); m[5] == "PM" {
+		hours = math.Mod(hours, 12)
+		if m[5] == "PM" {
 			hours += 12
 		}
 	}
@@ -99,7 +100,8 @@ func parseDate(cell string, layouts []string) (time.Duration, bool) {
 		return 0, false
 	}
 	if n := len(cell); digitsOnly.MatchString(cell) {
-		if layouts = nil; n == 8 || n == 12 || n == 14 {
+		layouts = nil
+		if n == 8 || n == 12 || n == 14 {
 			layouts = []string{"20060102150405"[:n]}
 		}
 	}

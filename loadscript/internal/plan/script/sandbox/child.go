@@ -76,7 +76,8 @@ func limitSelf(req request) error {
 	for what, value := range limits {
 		var l syscall.Rlimit
 		err := syscall.Getrlimit(what, &l)
-		if value = min(value, l.Cur); err == nil {
+		value = min(value, l.Cur)
+		if err == nil {
 			err = syscall.Setrlimit(what, &syscall.Rlimit{Cur: value, Max: value})
 		}
 		if err != nil {

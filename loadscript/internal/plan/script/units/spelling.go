@@ -70,7 +70,8 @@ func (words spelling) plain(text string) string {
 		if digits && number {
 			return text
 		}
-		if number = digits; digits {
+		number = digits
+		if digits {
 			flush()
 			out.WriteString(p)
 		} else {
