@@ -290,9 +290,10 @@ clean: ## remove build output and demo results
 	rm -rf bin demo-results
 
 .PHONY: lint
-lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects committed files over 1 MiB
+lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects side effects in if headers, and committed files over 1 MiB
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files exceed 1 MiB: remove build output and downloads with git rm --cached'; exit 1; }
 	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
+	$(GO) run ./tools/internal/ifheaders $(filter-out bin/,$(wildcard */))
 	$(GO) vet -tags $(TAGS),e2e,clients,platforms ./...
 	$(GO) vet -C bench/peers -tags $(TAGS),e2e ./...
 	$(GO) vet -tags= ./engine/internal/uring

@@ -339,7 +339,7 @@ var plantedShare = []bug{
 
 // plantedOrder are bugs of ordering by key. Both the simulation and the window's model must find them.
 var plantedOrder = []bug{
-	{"a new leader does not know the locks", []edit{{shareWindow + "codec.go", "r.Count-1, 0; !w.Ordered() {", "r.Count-1, 0; true {"}}},
+	{"a new leader does not know the locks", []edit{{shareWindow + "codec.go", "r.Count-1, 0\n\t\t\tif !w.Ordered() {", "r.Count-1, 0\n\t\t\tif true {"}}},
 	{"a response has two records of a key", []edit{{shareWindow + "order.go", "return len(q) == 0", "return len(q) == 0 || q[0] >= x.scanned"}}},
 	{"a key stays blocked after a reject", []edit{{shareWindow + "window.go",
 		"piece.finished() && !rest.finished()", "piece.State == Done && !rest.finished()"}}},
