@@ -60,7 +60,8 @@
 // Replication uses these methods of a Log:
 //
 //	Fence             rejects appends from older leader epochs
-//	ReadSendable      lets a follower read, from memory, batches that the leader is still flushing
+//	ReadAppended      also serves the batches that are not flushed yet, from memory (read_unflushed.go)
+//	HeldEnd           is how far those may count towards a commit; LostHeld says that a crash may have lost some
 //	Receive           appends the leader's batches unchanged; compaction on the leader may have left offset gaps
 //	Truncate          removes the batches that the new leader does not have (log_truncate.go)
 //	Restart           empties the log and starts it at an offset, such as a leader's start above its end
@@ -86,7 +87,7 @@
 //	    A segment of an Fsync log holds nothing unflushed, except one group's portion after the commit log
 //	    has announced that the log places batches.
 //	E2  Offsets are assigned without gaps, in commit-log order. (A follower keeps the leader's offsets.)
-//	E3  Log.Read never returns anything at or above the flushed end. Only a replica's Read does.
+//	E3  Log.Read never returns anything at or above the flushed end. Only ReadAppended does.
 //	E4  The first failed write or sync is final: no group begins, and nothing is acknowledged or retried, until
 //	    Open recovers. Flushed data stays readable.
 //	E5  A full disk is not a failure: space is reserved before a batch is accepted, so the whole batch is
@@ -108,12 +109,14 @@
 //	    refers to the pages that sendfile has queued. Deletion leaves them intact, and a truncation below the high
 //	    watermark works on a copy of the file. If that copy cannot be made, the truncation logs a warning and proceeds.
 //	    Bytes in memory are valid until Release, and afterwards only if Span.Loan has approved them.
+//	E11 If a log lacks a record that HeldEnd has covered, and no Truncate or Restart has removed it, the log is
+//	    LostHeld or Suspect.
 //
 // # Lock order
 //
 // A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's or the
 // volume's; a log's staging mutex and that log's or the cache's; or a log's and one leaf (that of the commit queue, the
-// write-behind queue, a work queue, the pacer or the volume). Under the race detector a third one panics
+// write-behind queue, a work queue, a cache, the pacer or the volume). Under the race detector a third one panics
 // (internal/lock). Longer work on a log takes an operation lock (internal/core, log_locks.go), and waits only for
 // things to its right:
 //

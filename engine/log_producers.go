@@ -145,7 +145,7 @@ func parseProducers(snapshot []byte) (producer.Table, error) {
 	return producers, nil
 }
 
-// Stable returns the last stable offset for a high watermark, which is capped at FlushedEnd. Every record below it is
+// Stable returns the last stable offset for a high watermark, which is capped at what ReadAppended serves. Every record below it is
 // either not transactional or in a transaction that ended below the high watermark. The result is at least StartOffset.
 // If high is lower than in an earlier call, even before a restart but not before a Truncate, transactions decided below
 // the higher value still count as decided. It does no I/O.
@@ -161,8 +161,8 @@ func parseProducers(snapshot []byte) (producer.Table, error) {
 func (l *Log) Stable(high batch.Offset) batch.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Consumers see nothing unflushed (E3). An open transaction may have begun below the log start offset.
-	return max(l.core.Start, l.state.LastStable(min(high, l.core.Flushed)))
+	// An open transaction may have begun below the log start offset.
+	return max(l.core.Start, l.state.LastStableAbove(l.core.Flushed, min(high, l.readableEnd())))
 }
 
 // AbortedTxn is an aborted transaction. read_committed consumers skip its producer's transactional records in [First,

@@ -90,12 +90,19 @@ func (x *segmentList) timeWindow(want func(*segment.Segment) (int64, bool)) (w w
 }
 
 // EpochEnd returns the largest leader epoch in the log that is at most e, and its end offset, which for the newest
-// epoch is the end of the log. If the log has no such epoch, the end offset is the start of its oldest epoch. ok is
+// epoch is EndOffset. If the log has no such epoch, the end offset is the start of its oldest epoch. ok is
 // false only for NoEpoch (KIP-101, KIP-279).
 func (l *Log) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state.Epochs.EndOf(e, l.core.Flushed)
+	return l.state.Epochs.EndOf(e, l.core.Next)
+}
+
+// EpochBefore returns the leader epoch of the last record below an offset, or NoEpoch if the log has none.
+func (l *Log) EpochBefore(end batch.Offset) batch.Epoch {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.epochBefore(end)
 }
 
 // findTime finds the first record at or after start whose timestamp is at least ms. It skips older batches, and the

@@ -9,17 +9,14 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
-	"github.com/streambus/streambus/engine/internal/epochs"
 	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/segment"
-	"github.com/streambus/streambus/engine/internal/tail"
 	"github.com/streambus/streambus/engine/internal/volume"
 )
 
 // This file holds a log's replication state, and the operations by which records pass between replicas, in this order:
-// fencing a replaced leader, receiving batches as a follower, restarting a log at an offset, and serving followers the
-// batches that are still being flushed.
+// fencing a replaced leader, receiving batches as a follower, and restarting a log at an offset.
 
 // replicaState is a log's replication state.
 type replicaState struct {
@@ -43,6 +40,8 @@ type replicaState struct {
 	// unconfirmed is the end of the records that may have been acknowledged although the high watermark does not show it
 	// (Engine.MarkUnconfirmed). The log's mutex guards it.
 	unconfirmed batch.Offset
+
+	holding holding
 
 	// compactAhead lets compaction continue above uploaded (SetCompactAhead).
 	compactAhead atomic.Bool
@@ -353,112 +352,4 @@ func (a exclusiveLock) replaceAll(c truncation, producers *producer.Table) error
 	c.emptied = true
 	c.switchOver()
 	return c.persist()
-}
-
-// SendableObserver is an Observer that also wants to know when followers can read more of a log with
-// LogOptions.Replicated.
-type SendableObserver interface {
-	// Sendable reports that Log.ReadSendable returns every record below end, although some are not flushed yet. It
-	// is called as the Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that
-	// is not Fsync, for batches that a follower receives, and when its cache has no space.
-	Sendable(end batch.Offset)
-}
-
-// flushing holds the batches of a log that the committer is flushing. The log's lock guards it.
-//
-// A leader sends batches to its followers while it flushes them, so that the flushes of all replicas overlap. Those
-// batches are in memory only, and a crash or a failed flush loses them. Only ReadSendable reads them (E3).
-type flushing struct {
-	extents tail.Extents
-	// epochs has the leader epochs of those batches, which the log's own history does not have yet.
-	epochs []epochs.Entry
-}
-
-func (f *flushing) reset() { f.extents, f.epochs = f.extents[:0], f.epochs[:0] }
-
-// makeSendable lets followers read a portion that is about to be flushed, if its log is a leader's.
-func (t *publisher) makeSendable(s *portion, group []commit.Entry) {
-	l := s.log
-	observer, ok := l.opts().Observer.(SendableObserver)
-	if !ok || !l.replica.replicated || l.replica.follows.Load() {
-		return
-	}
-
-	// Followers read unflushed batches only from the caches. If those have no space, the followers wait for the flush.
-	if len(s.extents) == 0 {
-		t.cachePortion(s, group)
-	}
-	if len(s.extents) == 0 {
-		return
-	}
-
-	// The extents may cover only the first batches of the portion, so the epochs stop at their end too.
-	end := s.extents[len(s.extents)-1].Next
-	l.mu.Lock()
-	f := &l.flushing
-	f.extents = append(f.extents, s.extents...)
-	for _, i := range s.entries {
-		b := group[i].Batch
-		if n := len(f.epochs); b.BaseOffset() < end && (n == 0 || f.epochs[n-1].Epoch != b.LeaderEpoch()) {
-			f.epochs = append(f.epochs, epochs.Entry{Epoch: b.LeaderEpoch(), Start: b.BaseOffset()})
-		}
-	}
-	l.mu.Unlock()
-	observer.Sendable(end)
-}
-
-// cachePortion records where the caches hold a portion's batches. It copies borrowed ones there, because a slow follower
-// must not hold the producer's memory. It stops at the first batch that does not fit or does not follow the previous
-// one.
-func (t *publisher) cachePortion(s *portion, group []commit.Entry) {
-	for _, i := range s.entries {
-		b := group[i].Batch
-		if n := len(s.extents); n > 0 && s.extents[n-1].Next != b.BaseOffset() {
-			return
-		}
-		chunk := chunkOf(group[i].Owner)
-		if chunk == nil {
-			b, chunk, _ = t.e.large.Hold(b)
-			if chunk == nil {
-				return
-			}
-			t.held = append(t.held, chunk)
-		}
-		s.extents = append(s.extents, chunk.Extent(b, b.BaseOffset(), b.NextOffset()))
-	}
-}
-
-// ReadSendable is Log.Read up to SendableEnd, for followers only. A Span holds either flushed batches or unflushed ones, so it
-// may end at FlushedEnd although more is sendable.
-func (l *Log) ReadSendable(from batch.Offset, maxBytes int) (Span, error) {
-	l.mu.Lock()
-	if from < l.core.Flushed || from >= l.sendableEnd() || l.core.Closed() {
-		l.mu.Unlock()
-		return l.Read(from, math.MaxInt64, maxBytes)
-	}
-	defer l.mu.Unlock()
-	return spanOf(l.flushing.extents, max(from, l.flushing.extents[0].Base), math.MaxInt64, maxBytes), nil
-}
-
-// SendableEnd is the offset after the last record that Read returns. It is at least FlushedEnd, and falls back to it if
-// the disk fails.
-func (l *Log) SendableEnd() batch.Offset {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.sendableEnd()
-}
-
-// sendableEnd returns the offset after the last record that a follower can read. The caller holds mu.
-func (l *Log) sendableEnd() batch.Offset {
-	if n := len(l.flushing.extents); n > 0 {
-		return max(l.flushing.extents[n-1].Next, l.core.Flushed)
-	}
-	return l.core.Flushed
-}
-
-// SendableEpochEnd is Log.EpochEnd of the log up to SendableEnd.
-func (l *Log) SendableEpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.state.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())
 }

@@ -253,10 +253,11 @@ func (l *Log) clearDiverged() {
 }
 
 // ConfirmComplete records that the log has all committed records, as a member of the ISR does. It is then no longer suspect,
-// diverged, in its initial sync or Erased.Short. If it was short, each PendingCopy that it replaces becomes a KeptCopy. It does
+// LostHeld, diverged, in its initial sync or Erased.Short. If it was short, each PendingCopy that it replaces becomes a KeptCopy. It does
 // I/O only in the first call after a replacement, Engine.MarkDiverged or an unclean election.
 func (l *Log) ConfirmComplete() {
 	l.ClearSuspect()
+	l.e.watermarks.lostHeld.clear(l.id)
 	l.CompleteInitialSync()
 	l.clearDiverged()
 	l.e.reservations.ReplacementComplete(l.name)

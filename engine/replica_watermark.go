@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
@@ -21,6 +22,7 @@ import (
 
 // This file checkpoints the high watermarks of replicated logs, in a file of their own (internal/watermark). The same file
 // lists the suspect logs: those that may have lost acknowledged records at their end, which only another replica can tell.
+// It also has the marks of replica_held.go.
 
 // HighWatermark is the last value given to SetHighWatermark. Before the first call it is the lower bound that was
 // checkpointed.
@@ -32,10 +34,18 @@ type watermarks struct {
 	// loaded has the entries that the file had at the start, by log ID. It is read-only after load.
 	loaded map[uint64]watermark.Entry
 	writes *work.Coalescer
-	// written is the file's current content. The write in progress owns it.
+	// written is the file's current content. After a failed write, inDoubt says that the file may have the new one. The write in
+	// progress owns both.
 	written []watermark.Entry
+	inDoubt bool
 
-	suspects suspects
+	// soon asks for a write before the next periodic one.
+	soon chan struct{}
+	// closing is set for the last write, after all batches are flushed.
+	closing atomic.Bool
+
+	suspects logSet
+	lostHeld logSet // the logs that had the mark of replica_held.go at the start
 }
 
 func (w *watermarks) file() string { return path.Join(w.e.o.Dir, logdir.WatermarkFile) }
@@ -49,15 +59,21 @@ func (w *watermarks) load() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		w.e.o.Logger.Warn("cannot read the high watermark checkpoint; partitions below min ISR are unreadable until their ISR recovers",
 			"file", w.file(), "err", err)
-		// The file may have listed any log as suspect.
+		// The file may have had either mark for any log.
 		w.e.SuspectAll()
+		for _, id := range w.suspects.all() {
+			w.lostHeld.add(id)
+		}
 	}
 
 	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
 	for _, entry := range w.written {
-		if entry.Log&watermark.Suspect != 0 {
+		switch {
+		case entry.Log&watermark.Suspect != 0:
 			w.suspects.add(entry.Log &^ watermark.Suspect)
-		} else {
+		case entry.Log&watermark.Holding != 0:
+			w.lostHeld.add(entry.Log &^ watermark.Holding)
+		default:
 			w.loaded[entry.Log] = entry
 		}
 	}
@@ -91,6 +107,7 @@ func (w *watermarks) restore(l *Log) {
 	if !l.replica.replicated {
 		// The log has no other replica that could ever clear the suspicion.
 		w.suspects.clear(l.id)
+		w.lostHeld.clear(l.id)
 		return
 	}
 
@@ -120,27 +137,57 @@ func (w *watermarks) run() {
 		case <-tick.C:
 			_ = w.write() // The volume reports the error, and the next tick retries.
 			w.e.forgetDeletedCopies()
+		case <-w.soon:
+			// The change of a broker's state reaches its logs one by one, and the pause lets them share a write.
+			if w.e.vol.Pause(markDelay) {
+				_ = w.write()
+			}
 		}
 	}
+}
+
+// markDelay is how long a write that a log has asked for waits for other logs.
+const markDelay = 20 * time.Millisecond
+
+// writeSoon asks for a write without waiting for it.
+func (w *watermarks) writeSoon() {
+	select {
+	case w.soon <- struct{}{}:
+	default:
+	}
+}
+
+// writeFinal is write for Close, which has flushed all batches.
+func (w *watermarks) writeFinal() error {
+	w.closing.Store(true)
+	return w.write()
 }
 
 // write replaces the file if a high watermark has moved. Errors: ErrFull, ErrResourceExhausted, ErrFailed.
 func (w *watermarks) write() error { return w.writes.Do(w.replace) }
 
 func (w *watermarks) replace() error {
-	entries := w.collect()
-	if err := w.e.Err(); err != nil || slices.Equal(entries, w.written) {
+	entries, holding := w.collect()
+	if err := w.e.Err(); err != nil {
 		return err
 	}
-	if err := commit.ReplaceFile(w.e.o.FS, w.file(), watermark.Encode(entries)); err != nil {
-		return w.e.vol.Classify(err)
+
+	if !slices.Equal(entries, w.written) || w.inDoubt {
+		w.inDoubt = true
+		if err := commit.ReplaceFile(w.e.o.FS, w.file(), watermark.Encode(entries)); err != nil {
+			return w.e.vol.Classify(err)
+		}
+		w.written, w.inDoubt = entries, false
 	}
-	w.written = entries
+	for _, l := range holding {
+		l.noteHoldingMark()
+	}
 	return nil
 }
 
-// collect returns the entries of all logs, ordered by ID. A log that has not been opened keeps the entry that it had.
-func (w *watermarks) collect() []watermark.Entry {
+// collect returns the entries of all logs, ordered by ID, and the logs that need the mark of replica_held.go. A log that has not
+// been opened keeps the entries that it had.
+func (w *watermarks) collect() (all []watermark.Entry, holding []*Log) {
 	c, entries := w.e.catalog, maps.Clone(w.loaded)
 	c.mu.Lock()
 	maps.DeleteFunc(entries, func(id uint64, _ watermark.Entry) bool { _, exists := c.known[id]; return !exists })
@@ -157,26 +204,32 @@ func (w *watermarks) collect() []watermark.Entry {
 		if entry, ok := watermark.Of(l.id, l.replica.ceiling(&l.core), &l.state.Epochs); ok {
 			entries[l.id] = entry
 		}
+		if l.keepsHoldingMark(w.closing.Load()) {
+			holding = append(holding, l)
+		}
 		l.mu.Unlock()
 	}
 
 	// Only another replica can clear a suspicion, so an engine without replicated logs stores none.
-	all := slices.Collect(maps.Values(entries))
+	all = slices.Collect(maps.Values(entries))
 	if replicated {
-		all = append(all, w.suspectEntries()...)
+		all = slices.Concat(all, w.marks(&w.suspects, watermark.Suspect), w.marks(&w.lostHeld, watermark.Holding))
+	}
+	for _, l := range holding {
+		all = append(all, watermark.Entry{Log: l.id | watermark.Holding})
 	}
 	slices.SortFunc(all, func(a, b watermark.Entry) int { return cmp.Compare(a.Log, b.Log) })
-	return all
+	return slices.Compact(all), holding
 }
 
-// suspectEntries returns the checkpoint's entries for the suspect logs that exist.
-func (w *watermarks) suspectEntries() (entries []watermark.Entry) {
-	c, all := w.e.catalog, w.suspects.all()
+// marks returns the checkpoint's entries of one kind, for the logs of a set that exist.
+func (w *watermarks) marks(logs *logSet, kind uint64) (entries []watermark.Entry) {
+	c, all := w.e.catalog, logs.all()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range all {
 		if _, exists := c.known[id]; exists {
-			entries = append(entries, watermark.Entry{Log: id | watermark.Suspect})
+			entries = append(entries, watermark.Entry{Log: id | kind})
 		}
 	}
 	return entries
@@ -202,13 +255,13 @@ func (e *Engine) SuspectAll() {
 	}
 }
 
-// suspects is the set of suspect logs. The high watermark checkpoint stores it.
-type suspects struct {
+// logSet is a set of log IDs.
+type logSet struct {
 	mu   lock.Mutex
 	logs map[uint64]bool
 }
 
-func (s *suspects) add(id uint64) {
+func (s *logSet) add(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logs == nil {
@@ -217,19 +270,19 @@ func (s *suspects) add(id uint64) {
 	s.logs[id] = true
 }
 
-func (s *suspects) has(id uint64) bool {
+func (s *logSet) has(id uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.logs[id]
 }
 
-func (s *suspects) clear(id uint64) {
+func (s *logSet) clear(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.logs, id)
 }
 
-func (s *suspects) all() []uint64 {
+func (s *logSet) all() []uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Keys(s.logs))

@@ -50,6 +50,7 @@ func (l *Log) Append(b batch.Batch, epoch batch.Epoch, own Owner) (Appended, err
 type Appended struct {
 	Base, Last batch.Offset // offsets of its first and last record
 	Duplicate  bool         // the batch is a retry: these are its original offsets, and nothing was written
+	Readable   bool         // ReadAppended serves the batch at once, and not only after its flush
 }
 
 // AppendInSequence is Log.Append, but a producer whose next sequence the log does not know must begin with 0. Errors: those
@@ -252,8 +253,8 @@ func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended,
 		b.Stamp(l.core.Next, a.epoch)
 	}
 
-	// Everything that reads b must precede Enqueue, because a queued batch may be released at any moment.
-	at := Appended{Base: b.BaseOffset(), Last: b.LastOffset()}
+	// The committer needs mu before it releases a queued batch, so b stays valid until the caller unlocks.
+	at := Appended{Base: b.BaseOffset(), Last: b.LastOffset(), Readable: l.listsUnflushed()}
 	size := int64(len(b))
 	l.replica.follows.Store(a.epoch == followerEpoch)
 	if entry, aborted := l.apply(b); aborted {
@@ -270,6 +271,10 @@ func (a appendOp) accept(b batch.Batch, own Owner, sums *seal.Blocks) (Appended,
 
 	// The batch now has its offsets and its position in the segment, although its bytes are written there later.
 	l.core.Assign(at.Last + 1)
+	l.state.Epochs.Add(b.LeaderEpoch(), at.Base)
+	if at.Readable {
+		l.unflushed.add(b, at.Last+1, own, l.e.vol.Elapsed())
+	}
 	if l.segments.tail == 0 {
 		p.first = l.e.vol.Elapsed()
 	}

@@ -27,7 +27,7 @@ import (
 //
 // The first half of the file chooses, writes and publishes the portions. The second half lays them out for direct I/O.
 
-// writePortions places the portions that are worth it, and offers all portions to followers. It leaves the direct writes
+// writePortions places the portions that are worth it. It leaves the direct writes
 // in flight, and returns the syncs that must follow the writes.
 func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
 	t.syncs = t.syncs[:0]
@@ -47,7 +47,6 @@ func (t *publisher) writePortions(group []commit.Entry, q disk.Queue) (commit.Pl
 				placed++
 			}
 		}
-		t.makeSendable(s, group)
 	}
 	return commit.Placement{Portions: placed, Syncs: t.syncs}, nil
 }
@@ -241,13 +240,12 @@ func (t *publisher) publishPlaced(s *portion, group []commit.Entry, at commit.LS
 	// readyToPlace has written them all.
 	l.mu.Lock()
 	w := l.locks.lockWriteBehind()
-	l.flushing.reset()
+	l.unflushed.remove(s.next(group))
 	l.placedLast.Store(true)
 	for _, i := range s.entries {
 		e := &group[i]
 		t.run = append(t.run, pending{b: e.Batch, own: e.Owner, at: at})
 		e.Owner = nil
-		l.state.Epochs.Add(e.Batch.LeaderEpoch(), e.Batch.BaseOffset())
 		if !s.direct {
 			l.recent.Add(recentEntry(e, tail.Ref{}))
 		}

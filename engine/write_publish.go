@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/pace"
@@ -51,7 +52,7 @@ type portion struct {
 	// borrows is set if a batch is in the caller's memory or is staged. That memory must be released soon, so
 	// write-behind does not wait for more batches.
 	borrows bool
-	// extents says where the caches hold the batches, if they do.
+	// extents says where the cache holds the batches of a direct write.
 	extents []tail.Extent
 
 	// chosen is set if the publisher will try to place the portion, which may still fail.
@@ -64,6 +65,11 @@ type portion struct {
 	write disk.WriteOp
 }
 
+// next returns the offset after the portion's last batch.
+func (s *portion) next(group []commit.Entry) batch.Offset {
+	return group[s.entries[len(s.entries)-1]].Batch.NextOffset()
+}
+
 // setPlaced records whether the portion is placed. The committer leaves the records of placed entries out of the frame.
 func (s *portion) setPlaced(group []commit.Entry, placed bool) {
 	s.placed = placed
@@ -73,7 +79,7 @@ func (s *portion) setPlaced(group []commit.Entry, placed bool) {
 }
 
 // Write prepares a group for its flush. It writes an unlogged group to its segments. For a logged group it places the
-// large portions, and lets followers read all portions.
+// large portions.
 func (t *publisher) Write(group []commit.Entry, q disk.Queue) (commit.Placement, error) {
 	// No group may begin after a failure, even if another goroutine has met it (E4).
 	if err := t.e.Err(); err != nil {
@@ -228,7 +234,7 @@ func (t *publisher) addPending(s *portion, group []commit.Entry, at commit.LSN) 
 	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.flushing.reset()
+	l.unflushed.remove(s.next(group))
 	l.placedLast.Store(false)
 
 	// A log that was dropped during the flush has no segments any more.
@@ -236,7 +242,7 @@ func (t *publisher) addPending(s *portion, group []commit.Entry, at commit.LSN) 
 	for _, i := range s.entries {
 		entry := &group[i]
 		b, own := entry.Batch, entry.Owner
-		base, next := b.BaseOffset(), b.NextOffset()
+		next := b.NextOffset()
 		entry.Owner = nil
 
 		// The announcement is durable now, so the log's next large portion may be placed.
@@ -262,7 +268,6 @@ func (t *publisher) addPending(s *portion, group []commit.Entry, at commit.LSN) 
 			ref = chunk.Ref(b)
 		}
 		l.recent.Add(recentEntry(entry, ref))
-		l.state.Epochs.Add(b.LeaderEpoch(), base)
 		l.pending = append(l.pending, pending{b: b, segment: entry.Ref.(*logSegment), own: own, at: at})
 		l.pendingBytes += int64(len(b))
 	}
@@ -318,12 +323,13 @@ func (t *publisher) Full() { t.e.checkpoints.request() }
 func (t *publisher) Failed(err error, entries []commit.Entry) {
 	t.e.vol.MarkFailed(err)
 
-	// Followers must stop reading the group before its memory is released.
-	for i := range t.portions {
-		l := t.portions[i].log
-		l.mu.Lock()
-		l.flushing.reset()
-		l.mu.Unlock()
+	// Readers must lose the batches before their memory is released.
+	for i := range entries {
+		if p, ok := entries[i].Ref.(*logSegment); ok {
+			p.log.mu.Lock()
+			p.log.unflushed = nil
+			p.log.mu.Unlock()
+		}
 	}
 	t.finish()
 

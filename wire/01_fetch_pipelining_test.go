@@ -11,12 +11,12 @@ import (
 func TestPipeliningTags(t *testing.T) {
 	const version = 17
 	request := Append(nil, &FetchRequest{Topics: []FetchRequestTopic{{Partitions: []FetchRequestPartition{
-		{WindowBytes: 4 << 20, HasConsumers: true},
+		{WindowBytes: 4 << 20, HasConsumers: true, HeldOffset: 9},
 	}}}}, version)
 	response := Append(nil, &FetchResponse{Topics: []FetchResponseTopic{{Partitions: []FetchResponsePartition{
 		{Tags: &FetchResponseTags{Covers: OffsetRange{From: 7, Next: 9}}},
 	}}}}, version)
-	if tags := "\x02\x90\x4e\x04\x00\x40\x00\x00\x94\x4e\x00"; !bytes.Contains(request, []byte(tags)) {
+	if tags := "\x03\x90\x4e\x04\x00\x40\x00\x00\x94\x4e\x00\x95\x4e\x08\x00\x00\x00\x00\x00\x00\x00\x09"; !bytes.Contains(request, []byte(tags)) {
 		t.Errorf("the request % x lacks % x", request, tags)
 	}
 	if tags := "\x01\x90\x4e\x10\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x09"; !bytes.Contains(response, []byte(tags)) {
@@ -26,7 +26,7 @@ func TestPipeliningTags(t *testing.T) {
 	if err := req.Decode(version, request); err != nil || req.Topics[0].Partitions[0].WindowBytes != 4<<20 {
 		t.Errorf("%+v, %v", req, err)
 	}
-	if !req.Topics[0].Partitions[0].HasConsumers {
+	if p := req.Topics[0].Partitions[0]; !p.HasConsumers || p.HeldOffset != 9 {
 		t.Errorf("%+v", req)
 	}
 	var resp FetchResponse

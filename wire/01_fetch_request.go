@@ -53,6 +53,10 @@ type FetchRequestPartition struct {
 	// HasConsumers (17+, tagConsumers) says that consumers fetch the partition from this follower, so that the leader should
 	// send its high watermark without waiting for further records.
 	HasConsumers bool
+
+	// HeldOffset (17+, tagHeld) is a follower's receipt: the end of the records that it holds in memory, but has not flushed. It
+	// is 0 if the follower sends none.
+	HeldOffset int64
 }
 
 // tagPipelining is the tag of StreamBus's own partition fields in Fetch requests and responses, which only brokers
@@ -70,6 +74,9 @@ const tagReplicated = 10003
 
 // tagConsumers is the tag of FetchRequestPartition.HasConsumers, another StreamBus extension. It has no content.
 const tagConsumers = 10004
+
+// tagHeld is the tag of FetchRequestPartition.HeldOffset, another StreamBus extension.
+const tagHeld = 10005
 
 // FetchRequestForgottenTopic lists partitions to remove from the fetch session.
 type FetchRequestForgottenTopic struct {
@@ -231,6 +238,8 @@ func (p *FetchRequestPartition) readTags(rd *prim.Reader, version int16) {
 			p.WindowBytes = rd.Int32()
 		case tag == tagConsumers && size == 0:
 			p.HasConsumers = true
+		case tag == tagHeld:
+			p.HeldOffset = rd.Int64()
 		default:
 			rd.Span(size)
 		}
@@ -377,6 +386,11 @@ func (p *FetchRequestPartition) appendTags(dst []byte, version int16, flexible b
 	if version >= 17 && p.HasConsumers {
 		dst[at]++
 		dst = append(prim.AppendUvarint(dst, tagConsumers), 0)
+	}
+	if version >= 17 && p.HeldOffset != 0 {
+		dst[at]++
+		dst = append(prim.AppendUvarint(dst, tagHeld), 8)
+		dst = prim.AppendInt64(dst, p.HeldOffset)
 	}
 	return dst
 }

@@ -163,6 +163,7 @@ var extensionFields = map[string]bool{
 	"WriteTxnMarkersRequest.Number":      true,
 	"FetchRequestPartition.WindowBytes":  true,
 	"FetchRequestPartition.HasConsumers": true,
+	"FetchRequestPartition.HeldOffset":   true,
 	"FetchResponseTags.Covers":           true,
 	"FetchResponseTags.Replicated":       true,
 	"FetchResponseTags.Producers":        true,

@@ -69,15 +69,6 @@ func (h *History) Add(e batch.Epoch, at batch.Offset) {
 	h.entries = append(h.entries, Entry{e, at})
 }
 
-// With returns the history with more batches added. It leaves h unchanged.
-func (h *History) With(more []Entry) *History {
-	with := &History{entries: slices.Clip(h.entries)}
-	for _, e := range more {
-		with.Add(e.Epoch, e.Start)
-	}
-	return with
-}
-
 // Truncate removes the epochs that begin at or after end.
 func (h *History) Truncate(end batch.Offset) {
 	n := sort.Search(len(h.entries), func(i int) bool { return h.entries[i].Start >= end })

@@ -83,7 +83,7 @@ func (m *State) checkTransaction(b batch.Batch) error {
 	return nil
 }
 
-// Apply applies the next batch, whose offsets are assigned. Its leader epoch is added only when it is flushed
+// Apply applies the next batch, whose offsets are assigned. The caller adds its leader epoch
 // (Epochs.Add). For an abort marker, Apply returns the entry for the transaction index of the marker's segment.
 func (m *State) Apply(b batch.Batch) (a txn.Aborted, aborted bool) {
 	m.updateProducer(b)
@@ -116,6 +116,13 @@ func (m *State) updateProducer(b batch.Batch) {
 func (m *State) LastStable(high batch.Offset) batch.Offset {
 	m.high = max(m.high, high)
 	return min(high, m.Txns.Stable(m.high))
+}
+
+// LastStableAbove is LastStable for a high watermark that may be above the flushed end. A crash can remove the markers there,
+// so later calls with a lower high watermark do not count their transactions as decided.
+func (m *State) LastStableAbove(flushed, high batch.Offset) batch.Offset {
+	m.high = max(m.high, min(high, flushed))
+	return min(high, m.Txns.Stable(max(m.high, high)))
 }
 
 // Trim discards state that matters only below the log start offset.

@@ -8,7 +8,8 @@
 //	12  …  an entry, 20 bytes:  0 8 log id · 8 8 high watermark · 16 4 leader epoch of the last record below it
 //
 // An entry whose log id has the top bit set marks that log as suspect, and its other fields are 0. Older releases drop it
-// as the entry of a deleted log.
+// as the entry of a deleted log. The next bit makes an entry of the same form, which marks a log whose unflushed records may
+// count towards a commit.
 //
 // It is only a lower bound. If it is missing, corrupt or stale, records are hidden until the ISR confirms them again.
 package watermark
@@ -33,6 +34,8 @@ const (
 
 	// Suspect is the bit of Entry.Log that marks a log which may have lost its tail.
 	Suspect = 1 << 63
+	// Holding is the bit of Entry.Log that marks a log which may have reported unflushed records as held.
+	Holding = 1 << 62
 )
 
 // ErrCorrupt means that the bytes are not a high watermark checkpoint.
