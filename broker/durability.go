@@ -22,6 +22,9 @@ func (b *Broker) durability() string {
 		return "records are flushed to disk before they are acknowledged, but flush.messages relaxes that for " +
 			text.Abridge(relaxed, namedTopics, ", ")
 	}
+	if _, clustered := b.o.Config.InterBrokerListener(); clustered {
+		return "every record is flushed to disk before it is acknowledged; with acks=all, one replica of three or more may flush later"
+	}
 	return "every record is flushed to disk before it is acknowledged"
 }
 

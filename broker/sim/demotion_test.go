@@ -8,7 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
-	"github.com/streambus/streambus/broker/internal/replicas/partition"
+	"github.com/streambus/streambus/broker/internal/replicas/topics/reconcile"
 )
 
 // TestDemotions adds brokers with slow disks that are demoted and promoted at any moment, several at once too.
@@ -20,9 +20,9 @@ func TestDemotionsWithCompaction(t *testing.T) { seeds(t, 12, &demotions, &compa
 // setDemotions tells a replica of the demotions in an image, as the reconciler's tick does.
 func (r *replica) setDemotions(i *meta.Image) {
 	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.limits.has(&demotions) {
-		demoted := i.DemotedBrokers()
-		r.racks = decisions.DemotionRacks(i)
-		r.step(partition.Demotions{Brokers: demoted, Racks: r.racks, Awaited: decisions.AwaitsDemoted(t.Replicas.At(int(r.at.Index)), demoted)})
+		cluster := reconcile.ClusterOf(i)(t.Replicas.At(int(r.at.Index)))
+		cluster.Holding, r.racks = false, cluster.Racks
+		r.step(cluster)
 	}
 }
 
@@ -113,7 +113,7 @@ func (w *world) demoteUnderLoad() {
 	spared := func() string {
 		w.setDemotion(slow, meta.ManualDemotion)
 		for index, at := range partitions() {
-			needed := len(at.Brokers) <= 2 || isSecondRack(decisions.DemotionRacks(w.newest), slow.id, at.Brokers)
+			needed := len(at.Brokers) <= 2 || isSecondRack(reconcile.ClusterOf(w.newest)(at).Racks, slow.id, at.Brokers)
 			if at.Leader == slow.id && len(at.ISR) > 1 || len(at.Adding)+len(at.Removing) > 0 ||
 				slices.Contains(at.Brokers, slow.id) && slices.Contains(at.ISR, slow.id) != needed {
 				return fmt.Sprintf("partition %d: %+v", index, at)

@@ -165,7 +165,7 @@ func (s *fetcher) run() {
 		s.runAfter(50 * time.Millisecond)
 		return
 	}
-	req, f := s.core.Request(), s.session
+	req, f := s.core.Request(s.p.monotonic()), s.session
 	for _, t := range req.Topics {
 		for _, in := range t.Partitions {
 			r := s.p.replicas[decisions.Partition{Topic: meta.UUID(t.TopicID), Index: in.PartitionIndex}]
@@ -282,6 +282,10 @@ func (r *replica) UpdateLogStart(_ batch.Epoch, at batch.Offset) {
 }
 
 func (r *replica) ReportConsumers() bool { return false } // no consumer reads from a follower
+
+func (r *replica) MayHold() bool { return r.core.MayHold() }
+
+func (r *replica) Receipt() batch.Offset { return r.log.flushed }
 
 func (r *replica) SetLeaderUnreadable(batch.Epoch, bool) bool { return false } // only health reads it
 

@@ -57,7 +57,7 @@ func (l *log) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	if e < 0 {
 		return batch.NoEpoch, batch.NoOffset, false
 	}
-	end := l.flushed
+	end := l.end
 	for i, s := range l.epochs {
 		if s.epoch > e {
 			end = s.at
@@ -73,16 +73,18 @@ func (l *log) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return e, end, true
 }
 
-// sendable models engine.Log.SendableEnd.
-func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
-
-// sendableLog is the history that a leader compares its followers with.
-type sendableLog struct{ *log }
-
-// EpochEnd models engine.Log.SendableEpochEnd.
-func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
-	return (&log{flushed: l.sendable(), epochs: l.epochs}).EpochEnd(e)
+// EpochBefore implements partition.History.
+func (l *log) EpochBefore(end batch.Offset) batch.Epoch {
+	for _, s := range slices.Backward(l.epochs) {
+		if s.at < end {
+			return s.epoch
+		}
+	}
+	return batch.NoEpoch
 }
+
+// sendable models engine.Log.ReadableEnd.
+func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
 
 // append appends records as a leader.
 func (l *log) append(epoch batch.Epoch, records int, value uint64) (entry, error) {

@@ -34,7 +34,7 @@ type replica struct {
 	exposed   batch.Offset
 	epochHigh batch.Offset     // the last high watermark in this leader epoch
 	proposed  []int32          // the brokers in the ISR changes proposed in this partition epoch
-	racks     map[int32]string // of its last partition.Demotions
+	racks     map[int32]string // of its last partition.Cluster
 	guards    map[batch.ProducerID][]*guard
 }
 

@@ -144,7 +144,7 @@ func (f *fetchSession) Lookup(topic wire.UUID, index int32) (*replica, error) {
 }
 
 func (f *fetchSession) RecordFetch(r *replica, at partition.Position, eligible partition.EligibleFunc) (*partition.Diverged, error) {
-	diverged, err := r.role.ValidateFetch(sendableLog{r.log}, at)
+	diverged, err := r.role.ValidateFetch(r.log, at)
 	if diverged == nil && err == nil {
 		f.acked[r] = at.End
 		f.p.w.cover(ackAhead, at.End > r.log.flushed)

@@ -28,13 +28,16 @@ func (r replica) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 }
 func (r replica) PaceUpload(ctx context.Context, n int) error { return r.Log().PaceUpload(ctx, n) }
 
-func (r replica) OffsetForTime(ms int64) (engine.Timestamped, bool, error) {
-	return r.Log().OffsetForTime(ms)
+// Ends stops at the flushed end, so that the bucket never has records that a crash can take from this replica.
+func (r replica) Ends() (high, stable batch.Offset) {
+	high, stable = r.Leader.Ends()
+	flushed := r.Log().FlushedEnd()
+	return min(high, flushed), min(stable, flushed)
 }
-func (r replica) MaxTimestamp() (engine.Timestamped, bool, error) { return r.Log().MaxTimestamp() }
-func (r replica) BytesFrom(from batch.Offset) int64               { return r.Log().BytesFrom(from) }
-func (r replica) SetUploaded(end batch.Offset)                    { r.Log().SetUploaded(end) }
-func (r replica) Trim(to batch.Offset) error                      { return r.Log().TrimAsync(to) }
+
+func (r replica) BytesFrom(from batch.Offset) int64 { return r.Log().BytesFrom(from) }
+func (r replica) SetUploaded(end batch.Offset)      { r.Log().SetUploaded(end) }
+func (r replica) Trim(to batch.Offset) error        { return r.Log().TrimAsync(to) }
 func (r replica) Expired(bytes int64, age time.Duration) batch.Offset {
 	return r.Log().Expired(bytes, age)
 }

@@ -32,19 +32,6 @@ func needsDemoted(i *meta.Image, factor int) bool {
 	return factor > others
 }
 
-// DemotionRacks returns the racks by which leaders decide whether an ISR can spare a demoted broker, or nil if none is
-// demoted.
-func DemotionRacks(i *meta.Image) (racks map[int32]string) {
-	if len(i.DemotedBrokers()) == 0 {
-		return nil
-	}
-	racks = map[int32]string{}
-	for id, b := range i.Registered {
-		racks[id] = b.Rack
-	}
-	return racks
-}
-
 // AwaitsDemoted reports whether a reassignment has a demoted target replica, and all its other target replicas are in
 // sync. It completes only when all are, so the leader must admit the demoted ones until then.
 func AwaitsDemoted(at meta.Replicas, demoted []int32) bool {

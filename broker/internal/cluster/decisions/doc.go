@@ -7,6 +7,7 @@
 //
 //	partitions.go  leader election and ISR of one partition
 //	election.go    Survey: electing by the replicas' logs when there is no live ISR
+//	held.go        confirming a lone replica that may have lost what it held in memory
 //	unclean.go     the record of an unclean election, and deposing a leader that lacks committed records
 //	losses.go      the record of other elections that may lose records
 //	brokers.go     registering, fencing, controlled shutdown, unregistering
@@ -49,6 +50,8 @@
 //	C9  A reassignment removes no replica while all that it keeps are known to be corrupt, nor before the leader has
 //	    verified them, if its release can.
 //	C10 If relaxed durability or a repair may have shortened a new leader's log, the metadata says so before it leads.
+//	C11 A replica that has crashed while commits could do without its flush leads only after another replica's log has shown
+//	    that it lacks nothing.
 //
 // # Autopilot
 //

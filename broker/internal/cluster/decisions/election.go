@@ -22,6 +22,9 @@ type Log struct {
 	Suspect    bool         // it may have lost its tail since it was last in the ISR
 	Partial    bool         // it is corrupt or Short, so it may lack records below End
 	Short      bool         // it is known to lack committed records, as while it starts over
+	LostHeld   bool         // it has crashed since it was last in the ISR, and may lack records that it held in memory
+
+	Earlier [EarlierEpochs]EpochEnd // the leader epochs before LastEpoch, from the newest
 }
 
 // ahead reports whether a log is more up to date than another, as in Raft. Retention may have emptied either.
@@ -139,6 +142,12 @@ func (e election) clean() (leader int32, obstacle string) {
 	}
 	if len(absent) > 0 && (e.refuted(leader) || alone && e.logs[leader].Suspect) {
 		return meta.NoBroker, fmt.Sprintf("the replica on broker %d may have lost records that brokers %v have", leader, absent)
+	}
+	if alone && e.logs[leader].LostHeld {
+		leader, obstacle = e.confirm(leader)
+		if leader == meta.NoBroker {
+			return leader, obstacle
+		}
 	}
 	eligible := e.logs[leader]
 	if better := e.best(slices.DeleteFunc(e.reported(minus(e.at.Brokers, e.at.Adding)), func(b int32) bool {

@@ -28,6 +28,11 @@ func TestElectionsCompareLogs(t *testing.T) {
 	type logs = map[int32]Log
 	whole, short := Log{End: 100}, Log{End: 90}
 	torn, tornShort, knowing := Log{End: 100, Suspect: true}, Log{End: 90, Suspect: true}, Log{End: 100, Committed: 100}
+	crashed := Log{End: 90, LostHeld: true}
+	earlier := func(ends ...EpochEnd) (all [EarlierEpochs]EpochEnd) {
+		copy(all[:], ends)
+		return all
+	}
 	for _, x := range []struct {
 		name        string
 		before      ids // fenced first, which leaves them ineligible
@@ -62,6 +67,22 @@ func TestElectionsCompareLogs(t *testing.T) {
 			logs: logs{1: {LastEpoch: 1, End: 100}, 2: short}, want: "leader 2"},
 		{name: "nor one that has deleted records", before: ids{1}, up: ids{1, 2},
 			logs: logs{1: whole, 2: {Start: 5, End: 90}}, want: "leader 2"},
+		{name: "a replica that has lost what it held does not lead alone", up: ids{1}, logs: logs{1: crashed}, want: "brokers [2 3] have flushed"},
+		{name: "the better of two such replicas leads", up: ids{1, 2}, logs: logs{1: crashed, 2: {End: 100, LostHeld: true}}, want: "leader 2"},
+		{name: "a shorter ineligible log shows that it lacks nothing", before: ids{1}, up: ids{1, 2},
+			logs: logs{1: {End: 50}, 2: crashed}, want: "leader 2"},
+		{name: "an empty one does not", before: ids{1}, up: ids{1, 2}, logs: logs{1: {LastEpoch: batch.NoEpoch}, 2: crashed}, want: "have flushed"},
+		{name: "nor one that is starting over", before: ids{1}, up: ids{1, 2}, logs: logs{1: {End: 50, Short: true}, 2: crashed}, want: "have flushed"},
+		{name: "an ineligible log that continues it in later epochs leads", before: ids{1}, up: ids{1, 2},
+			logs: logs{1: {LastEpoch: 2, End: 100, Earlier: earlier(EpochEnd{1, 97}, EpochEnd{0, 90})}, 2: crashed}, want: "leader 1"},
+		{name: "one that diverges from it does not", before: ids{1}, up: ids{1, 2},
+			logs: logs{1: {LastEpoch: 2, End: 100, Earlier: earlier(EpochEnd{1, 97}, EpochEnd{0, 89})}, 2: crashed}, want: "leader 2"},
+		{name: "one with too many later epochs tells nothing", before: ids{1}, up: ids{1, 2},
+			logs: logs{1: {LastEpoch: 4, End: 100, Earlier: earlier(EpochEnd{3, 99}, EpochEnd{2, 98}, EpochEnd{1, 97})}, 2: crashed}, want: "have flushed"},
+		{name: "nor does one with records that it has deleted", before: ids{1}, up: ids{1, 2},
+			logs: logs{1: whole, 2: {Start: 5, End: 90, LostHeld: true}}, want: "have flushed"},
+		{name: "any log continues an empty one", before: ids{1}, up: ids{1, 2},
+			logs: logs{1: {LastEpoch: 1, End: 3}, 2: {LastEpoch: batch.NoEpoch, LostHeld: true}}, want: "leader 1"},
 		{name: "a replica that is starting over does not lead", up: ids{1, 2, 3},
 			logs: logs{1: {End: 5, Short: true}, 2: {Offline: true}, 3: {Offline: true}}, want: "brokers [1] lack committed records"},
 		{name: "nor is it a witness", up: ids{1, 2}, logs: logs{1: {End: 5, Short: true}, 2: torn}, want: "brokers [3]"},

@@ -27,6 +27,7 @@ var Features = []Feature{
 	{Name: "group.version", Min: 0, Max: 1, Default: 1},
 	{Name: "metadata.version", Min: 7, Max: 25, Default: 25},
 	{Name: RemoteStorage, Min: 0, Max: 1, Default: 0},
+	{Name: ReplicationVersion, Min: 0, Max: 1, Default: 0, Initial: 1},
 	{Name: ShareVersion, Min: 0, Max: 2, Default: 0, Initial: 2},
 	{Name: "transaction.version", Min: 0, Max: 2, Default: 2},
 }
@@ -34,6 +35,10 @@ var Features = []Feature{
 // AutopilotVersion is the feature that lets the controller demote brokers and move replicas by itself. At level 0 it only
 // reports what it would do.
 const AutopilotVersion = "autopilot.version"
+
+// ReplicationVersion is the feature that lets a partition commit records which one of its replicas has not flushed yet. Every
+// controller must then know that a crashed replica may lack them.
+const ReplicationVersion = "replication.version"
 
 // ShareVersion is the feature of share groups: level 1 enables them, and level 2 their dead-letter topics.
 const ShareVersion = "share.version"

@@ -23,6 +23,7 @@ type Core struct {
 	start          batch.Offset // log end offset when this broker became leader; records below it may be acknowledged already
 	end            batch.Offset // log end offset
 	flushed        batch.Offset // end of the records on this replica's disk
+	held           batch.Offset // end of the records that it may count as held, unless flushed is higher
 	high           batch.Offset // high watermark
 	leaderHigh     batch.Offset // on a follower, the leader's high watermark
 
@@ -34,7 +35,7 @@ type Core struct {
 	proposedAt    time.Time
 	transferUntil int32        // below this partition epoch, the controller may transfer leadership at any moment
 	transferEnd   batch.Offset // the flushed end when the last transfer started
-	demotions     Demotions
+	cluster       Cluster
 	now           time.Time // from the last event that carried a time
 }
 
@@ -42,9 +43,9 @@ type Core struct {
 type followerState struct {
 	brokerEpoch int64
 	end         batch.Offset // its flushed end; NoOffset until it fetches in this epoch
+	held        batch.Offset // the end of what it holds in memory; at least end
 	start       batch.Offset // its log start offset
 	fetchedAt   time.Time
-	leaderEnd   batch.Offset  // the leader's log end offset at fetchedAt
 	caughtUp    time.Time     // when it was last caught up
 	milestone   milestone     // see measureLag
 	atEnd       bool          // it was at the log end when the leader last checked
@@ -72,6 +73,24 @@ func (f *followerState) checkLag(end batch.Offset, now time.Time) {
 		f.caughtUp = now
 	}
 	f.atEnd = f.end >= end
+}
+
+// milestone is the leader's log end at some time.
+type milestone struct {
+	end batch.Offset
+	at  time.Time
+}
+
+// measureLag counts a follower as caught up to the last milestone that it has flushed. Under steady load it is never at the
+// log end. While commits do not wait for its flushes, it may not even reach the log end as of its previous fetch.
+func (f *followerState) measureLag(now milestone) {
+	if f.end < f.milestone.end {
+		return
+	}
+	if f.milestone.at.After(f.caughtUp) {
+		f.caughtUp = f.milestone.at
+	}
+	f.milestone = now
 }
 
 // fetchSilenceLimit is how long the high watermark waits for a follower outside the ISR that has stopped fetching.
@@ -107,6 +126,9 @@ type Appended struct{ End batch.Offset }
 // Flushed reports that the log is on disk up to End. It may arrive before the Appended of the same records.
 type Flushed struct{ End batch.Offset }
 
+// Held reports how far this replica holds the log in memory (engine.Log.HeldEnd).
+type Held struct{ End batch.Offset }
+
 // Fetched reports a follower's flushed end. It is valid only in the leader epoch in which the logs were compared. End
 // may be above the leader's flushed end, and may arrive before the Appended of the same records.
 type Fetched struct {
@@ -114,6 +136,8 @@ type Fetched struct {
 	Broker      int32
 	BrokerEpoch int64
 	End         batch.Offset
+	Held        batch.Offset // the follower's receipt, or 0
+	LeaderHeld  batch.Offset // as in Held, for the leader's own log
 	Start       batch.Offset // the follower's log start offset
 	HasDeleted  bool         // Start is below the leader's log start offset
 	Full        bool         // the follower is out of disk space
@@ -153,6 +177,7 @@ func (TransferStarted) event() {}
 func (TransferAborted) event() {}
 func (Appended) event()        {}
 func (Flushed) event()         {}
+func (Held) event()            {}
 func (Fetched) event()         {}
 func (LeaderCommitted) event() {}
 func (Truncated) event()       {}
@@ -220,6 +245,9 @@ func (c *Core) Step(e Event) Effects {
 		c.end = max(c.end, e.End)
 		fx.Flushed = e.End
 
+	case Held:
+		c.held = max(c.held, e.End)
+
 	case Fetched:
 		if e.Epoch != c.role.Epoch {
 			// The position is from another leader epoch, and the follower may have truncated or emptied its log since.
@@ -237,12 +265,12 @@ func (c *Core) Step(e Event) Effects {
 		c.leaderReplicated = e.Replicated
 
 	case Truncated:
-		c.end, c.flushed = e.End, e.End
+		c.end, c.flushed, c.held = e.End, e.End, e.End
 		c.high = min(c.high, e.End)
 		return fx
 
 	case Restarted:
-		c.end, c.flushed, c.high = e.At, e.At, e.At
+		c.end, c.flushed, c.held, c.high = e.At, e.At, e.At, e.At
 		c.leaderHigh = max(c.leaderHigh, e.At)
 		c.start = min(c.start, e.At)
 		return fx
@@ -274,8 +302,8 @@ func (c *Core) Step(e Event) Effects {
 			fx.ProposeISR = c.maybeConfirmISR()
 		}
 
-	case Demotions:
-		c.demotions = e
+	case Cluster:
+		c.cluster = e
 
 	case Failed:
 		fx.Fail = !c.failed
@@ -357,56 +385,13 @@ func (c *Core) setRole(e RoleChanged) (resigned bool) {
 func (c *Core) follower(broker int32, now time.Time) *followerState {
 	f := c.followers[broker]
 	if f == nil && broker != c.role.Self && slices.Contains(c.role.Replicas, broker) {
-		f = &followerState{end: batch.NoOffset, fetchedAt: now, caughtUp: now, leaderEnd: c.end}
+		f = &followerState{end: batch.NoOffset, fetchedAt: now, caughtUp: now}
 		if c.followers == nil {
 			c.followers = map[int32]*followerState{}
 		}
 		c.followers[broker] = f
 	}
 	return f
-}
-
-// committable returns the highest offset that the high watermark may advance to, or 0 if it must stay where it is. On a
-// leader that is the lowest flushed end among the replicas that are in the ISR or about to join it (P1).
-func (c *Core) committable() batch.Offset {
-	switch {
-	case !c.hasRole || c.failed:
-		return 0
-	case !c.role.Leads():
-		return min(c.leaderHigh, c.flushed)
-	case !c.role.HasMinISR() && !c.role.fullISR():
-		return 0
-	}
-
-	end := c.flushed
-	if !c.role.HasMinISR() {
-		// All replicas are in sync, but they are too few, as in a restored cluster that still lacks brokers. The leader
-		// serves what it has inherited, and commits nothing new.
-		end = min(end, c.start)
-	}
-
-	for _, b := range c.role.Replicas {
-		if b == c.role.Self {
-			continue
-		}
-		f := c.followers[b]
-		switch {
-		case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):
-			// The leader ignores a follower outside the ISR, unless that follower is about to join. It would never
-			// reach a high watermark that did not wait for it.
-			if f == nil || f.ineligible || f.full || !c.joining(b, f) || c.now.Sub(f.fetchedAt) > fetchSilenceLimit ||
-				c.now.Sub(f.caughtUp) > c.Lag {
-				continue
-			}
-			end = min(end, f.end)
-		case f == nil || f.end == batch.NoOffset:
-			// A member of the ISR has not fetched in this epoch, so the leader does not know what it has.
-			return 0
-		default:
-			end = min(end, f.end)
-		}
-	}
-	return end
 }
 
 // recordFetch updates a follower's state.
@@ -420,28 +405,21 @@ func (c *Core) recordFetch(e Fetched) {
 	if e.BrokerEpoch == f.brokerEpoch {
 		// Fetches on two connections may be reordered, but a follower never truncates within a leader epoch what it has
 		// acknowledged.
-		e.End = max(e.End, f.end)
+		e.End, e.Held = max(e.End, f.end), max(e.Held, f.held)
 	}
 
-	// Under steady load a follower is never at the log end. If it has reached the log end as of its previous fetch, it
-	// counts as caught up at the time of that fetch.
-	if e.End >= f.leaderEnd && f.end != batch.NoOffset && f.fetchedAt.After(f.caughtUp) {
-		f.caughtUp = f.fetchedAt
-	}
-
+	c.held = max(c.held, e.LeaderHeld)
 	f.brokerEpoch = e.BrokerEpoch
 	f.end = e.End
+	f.held = max(e.Held, e.End)
 	f.start = e.Start
 	f.fetchedAt = e.Now
-	f.leaderEnd = c.end
 	f.ineligible = !e.Eligible(e.Broker, e.BrokerEpoch)
 	f.hasDeleted = e.HasDeleted
 	f.full = e.Full
 
 	f.checkLag(c.end, e.Now)
-	if c.demoted(e.Broker) {
-		f.measureLag(milestone{c.end, e.Now})
-	}
+	f.measureLag(milestone{c.end, e.Now})
 }
 
 // maybeExpandISR proposes to add a follower that has caught up. The follower must have reached the high watermark, and
@@ -587,7 +565,7 @@ func (c *Core) noTransferPending() bool { return c.role.PartitionEpoch >= c.tran
 // leader is demoted, and the ISR has every record that the leader has acknowledged (P5). The slow disk of a demoted
 // leader might never finish those appends in time.
 func (c *Core) CanAbandonAppends() bool {
-	return c.role.Leads() && slices.Contains(c.demotions.Brokers, c.role.Self) && c.high >= c.transferEnd
+	return c.role.Leads() && slices.Contains(c.cluster.Demoted, c.role.Self) && c.high >= c.transferEnd
 }
 
 // Role returns the current role.

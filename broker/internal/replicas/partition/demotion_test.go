@@ -9,7 +9,7 @@ import (
 )
 
 // demotedLeader returns broker 1 as the leader of an empty log on three brokers.
-func demotedLeader(minISR int, isr []int32, d Demotions) *Core {
+func demotedLeader(minISR int, isr []int32, d Cluster) *Core {
 	c := &Core{Lag: 10 * time.Second}
 	c.Step(RoleChanged{Role: Role{Self: 1, Leader: 1, Replicas: []int32{1, 2, 3}, ISR: isr, MinISR: minISR}, Now: noon})
 	c.Step(d)
@@ -19,26 +19,26 @@ func demotedLeader(minISR int, isr []int32, d Demotions) *Core {
 // TestDemotedISR checks P8.
 func TestDemotedISR(t *testing.T) {
 	type ids = []int32
-	third := func(racks ...string) Demotions {
-		return Demotions{Brokers: ids{3}, Racks: map[int32]string{1: racks[0], 2: racks[1], 3: racks[2]}}
+	third := func(racks ...string) Cluster {
+		return Cluster{Demoted: ids{3}, Racks: map[int32]string{1: racks[0], 2: racks[1], 3: racks[2]}}
 	}
 	for _, x := range []struct {
 		name      string
 		minISR    int
 		isr       ids
-		demotions Demotions
+		demotions Cluster
 		full      int32 // a follower with a full disk
 		want      ids   // the proposal
 	}{
-		{"a demoted follower leaves", 2, ids{1, 2, 3}, Demotions{Brokers: ids{3}}, 0, ids{1, 2}},
-		{"and stays out", 2, ids{1, 2}, Demotions{Brokers: ids{3}}, 0, nil},
-		{"min ISR needs it", 3, ids{1, 2, 3}, Demotions{Brokers: ids{3}}, 0, nil},
-		{"it is the second copy", 1, ids{1, 3}, Demotions{Brokers: ids{2, 3}}, 0, nil},
-		{"of two, one leaves", 1, ids{1, 2, 3}, Demotions{Brokers: ids{2, 3}}, 0, ids{1, 3}},
-		{"the leader never leaves", 1, ids{1, 2, 3}, Demotions{Brokers: ids{1}}, 0, nil},
-		{"it returns as the second copy", 1, ids{1}, Demotions{Brokers: ids{3}}, 2, ids{1, 3}},
-		{"a full follower leaves instead", 2, ids{1, 2, 3}, Demotions{Brokers: ids{3}}, 2, ids{1, 3}},
-		{"it returns beside a full follower", 2, ids{1, 2}, Demotions{Brokers: ids{3}}, 2, ids{1, 2, 3}},
+		{"a demoted follower leaves", 2, ids{1, 2, 3}, Cluster{Demoted: ids{3}}, 0, ids{1, 2}},
+		{"and stays out", 2, ids{1, 2}, Cluster{Demoted: ids{3}}, 0, nil},
+		{"min ISR needs it", 3, ids{1, 2, 3}, Cluster{Demoted: ids{3}}, 0, nil},
+		{"it is the second copy", 1, ids{1, 3}, Cluster{Demoted: ids{2, 3}}, 0, nil},
+		{"of two, one leaves", 1, ids{1, 2, 3}, Cluster{Demoted: ids{2, 3}}, 0, ids{1, 3}},
+		{"the leader never leaves", 1, ids{1, 2, 3}, Cluster{Demoted: ids{1}}, 0, nil},
+		{"it returns as the second copy", 1, ids{1}, Cluster{Demoted: ids{3}}, 2, ids{1, 3}},
+		{"a full follower leaves instead", 2, ids{1, 2, 3}, Cluster{Demoted: ids{3}}, 2, ids{1, 3}},
+		{"it returns beside a full follower", 2, ids{1, 2}, Cluster{Demoted: ids{3}}, 2, ids{1, 2, 3}},
 		{"it is the second rack", 2, ids{1, 2, 3}, third("a", "a", "b"), 0, nil},
 		{"it returns as the second rack", 2, ids{1, 2}, third("a", "a", "b"), 0, ids{1, 2, 3}},
 		{"its rack has another replica", 2, ids{1, 2, 3}, third("a", "b", "b"), 0, ids{1, 2}},
@@ -46,7 +46,7 @@ func TestDemotedISR(t *testing.T) {
 		{"there is only one rack", 2, ids{1, 2, 3}, third("a", "a", "a"), 0, ids{1, 2}},
 		{"another replica's rack is unknown", 2, ids{1, 2, 3}, third("a", "", "b"), 0, nil},
 		{"its own rack is unknown", 2, ids{1, 2, 3}, third("a", "a", ""), 0, nil},
-		{"it returns for a reassignment", 2, ids{1, 2}, Demotions{Brokers: ids{3}, Awaited: true}, 0, ids{1, 2, 3}},
+		{"it returns for a reassignment", 2, ids{1, 2}, Cluster{Demoted: ids{3}, Awaited: true}, 0, ids{1, 2, 3}},
 	} {
 		c := demotedLeader(x.minISR, x.isr, x.demotions)
 		var got ids
@@ -64,7 +64,7 @@ func TestDemotedISR(t *testing.T) {
 // Under steady load a demoted follower is always behind. Commits do not wait for it, until it is needed as the second
 // copy.
 func TestDemotedFollowerRejoinsUnderLoad(t *testing.T) {
-	c, now, end := demotedLeader(1, []int32{1, 2}, Demotions{Brokers: []int32{3}}), noon, batch.Offset(0)
+	c, now, end := demotedLeader(1, []int32{1, 2}, Cluster{Demoted: []int32{3}}), noon, batch.Offset(0)
 	round := func() Effects {
 		now, end = now.Add(400*time.Millisecond), end+10
 		c.Step(Flushed{end})
@@ -89,7 +89,7 @@ func TestDemotedFollowerRejoinsUnderLoad(t *testing.T) {
 
 // A demoted leader may have acknowledged records with acks=1 that its followers lack.
 func TestDemotedLeaderTransfersItsAcknowledgedRecords(t *testing.T) {
-	c := demotedLeader(1, []int32{1, 2}, Demotions{Brokers: []int32{1}})
+	c := demotedLeader(1, []int32{1, 2}, Cluster{Demoted: []int32{1}})
 	c.Step(Flushed{10})
 	c.Step(TransferStarted{1})
 	c.Step(Flushed{20})

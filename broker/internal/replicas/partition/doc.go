@@ -8,12 +8,13 @@
 //
 //  1. On the leader, Partition.append passes the batch to the engine, which assigns its offsets. It queues the
 //     producer's Waiter, and returns without waiting for the disk.
-//  2. The engine calls observer.Sendable as soon as followers may read the batch. That wakes their waiting fetches
-//     (replication.Session), which call Leader.ReadForFollower.
+//  2. Followers may read the batch at once. Partition.append wakes their waiting fetches (replication.Session), which
+//     call Leader.ReadForFollower.
 //  3. Meanwhile the engine flushes the batch, and calls observer.Flushed. That completes an acks=1 waiter.
 //  4. Each follower appends the batch (Follower.Receive). Once it has flushed the batch, it fetches from the offset
-//     after it. That fetch is its acknowledgement, and the leader passes it to Leader.RecordFetch.
-//  5. After each flush and each fetch, Core.committable takes the lowest flushed end in the ISR as the high watermark.
+//     after it. That fetch is its acknowledgement, and the leader passes it to Leader.RecordFetch. A follower whose
+//     flushes lag sends a receipt first, which says that it holds the batch in memory.
+//  5. After each flush and each fetch, Core.committable computes the high watermark from those ends (P1).
 //     Partition.step then completes the acks=all waiters that it has reached, and wakes the consumers.
 //
 // A new leader does not know which of the records that it inherited were acknowledged. It is "settled" once its high
@@ -22,6 +23,7 @@
 // # Files
 //
 //	core.go          Core: a pure state machine, Step(event) -> effects, without clock, lock or goroutine
+//	commit.go        the commit rule; pure
 //	demotion.go      which demoted followers the ISR can spare; pure
 //	replicated.go    how far every replica has the log, and so which tombstones compaction may remove
 //	role.go          Role: the partition's state in the metadata, from this broker's point of view
@@ -43,15 +45,17 @@
 //	leadership.go    Leadership: a coordinator's log, fenced to one leader epoch
 //	tiered.go        the log start offset of a tiered partition, and its check at an election
 //	refill.go        Refill: replacing a new leader's compacted log with its copy in tiered storage
+//	unflushed.go     the operations that wait for the flush of committed records
 //	trim.go          advancing the log start offset
 //	traffic.go       client traffic counters
 //	key.go           the partition of a group ID or transactional ID
 //
 // # Invariants
 //
-//	P1  The high watermark never passes what the in-sync replicas have flushed. With one replica it is the leader's
-//	    flushed end. It decreases only when the log is truncated or emptied. After a restart of the broker it resumes
-//	    from the engine's checkpoint, a lower bound.
+//	P1  The high watermark never passes what all in-sync replicas hold, nor what all but one have flushed. That one
+//	    counts only with Core.mayHold: the others are then at least two and min ISR, and in two racks if the ISR is. With
+//	    one replica the high watermark is the leader's flushed end. It decreases only when the log is truncated or
+//	    emptied. After a restart of the broker it resumes from the engine's checkpoint, a lower bound.
 //	P2  A waiter for offset o succeeds only when the high watermark has reached o, or with acks=1 the leader's flushed
 //	    end. It fails only when the partition has failed or is closed, or this broker no longer leads in its epoch.
 //	    Each waiter completes once. Concurrent steps may complete their waiters in any order.
@@ -61,19 +65,22 @@
 //	    acks=1, until a later partition epoch confirms that it still leads. So the new leader has every acknowledged
 //	    record, however late the controller elects it.
 //	P6  Records are acknowledged in the epoch in which they were appended, or not at all.
-//	P7  Followers may read what the leader is still flushing, and may acknowledge it first. The high watermark still
-//	    waits for the leader's flush. A leader that loses such records never leads in that epoch again (decisions, C4),
-//	    so the divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
+//	P7  Followers may read what the leader has not flushed, and may acknowledge it first. A leader that loses such records
+//	    never leads in that epoch again (decisions, C4). If they are committed, the next leader has them (C11). Otherwise
+//	    the divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
 //	P8  A demotion leaves the ISR at least min ISR members, at least two, and two racks if it had them. When it
 //	    has fewer, the demoted follower rejoins.
 //	P9  Compaction removes a tombstone or marker only with a full ISR, or after every replica has acknowledged it.
-//	    Either may be outdated by a replica that was just added, which engine.Erased protects.
+//	    Either may be outdated by a replica that was just added,
+//	    or has lost what it held, which engine.Erased protects.
+//	P10 A replica counts as holding only what engine.Log.HeldEnd has returned, so after a crash it knows that it may lack
+//	    committed records. Retention, compaction, snapshots and uploads stop at its flushed end.
 //
 // # Locks
 //
 // Partition.mu guards the core and the waiters. Its holder does no I/O, no blocking channel operation, and no call into
-// the engine except SetHighWatermark and SetReplicatedEnd, which only store a number. FlushWaiter.Flushed runs under
-// it. Waiter.Done runs after it is released, on the goroutine that delivered the event. That is often an engine
+// the engine except SetHighWatermark, SetReplicatedEnd and AllowHolding, which only store a value. FlushWaiter.Flushed
+// runs under it. Waiter.Done runs after it is released, on the goroutine that delivered the event. That is often an engine
 // goroutine, so a Waiter must not block either.
 //
 // verifications.mu is held across appends of transactional records and markers. It is taken after Partition.mirroring,

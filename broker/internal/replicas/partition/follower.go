@@ -98,6 +98,17 @@ func (f Follower) reportEnd() {
 	f.core.Step(Appended{end})
 }
 
+// MayHold returns Core.MayHold without a lock.
+func (f Follower) MayHold() bool { return f.holds.Load() }
+
+// Receipt returns the end of the records that this replica may report as held. Its consumers may then read as far, once that
+// is committed.
+func (f Follower) Receipt() batch.Offset {
+	end := f.log.HeldEnd()
+	f.step(Held{end}, nil)
+	return end
+}
+
 // UpdateHighWatermark records the leader's high watermark and Core.Replicated.
 func (f Follower) UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.Offset) {
 	if f.Role().CheckFollows(epoch) == nil {

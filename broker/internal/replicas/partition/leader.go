@@ -26,31 +26,26 @@ func (l Leader) ProposalFailed() { l.step(ProposalFailed{}, nil) }
 // RecordFetch takes a follower's position as its acknowledgement, which may advance the high watermark. If the
 // follower's log diverges, it returns where, and records nothing. Errors: those of Role.ValidateFetch.
 func (l Leader) RecordFetch(f Position, eligible EligibleFunc) (*Diverged, error) {
-	r, log := l.Role(), sendableLog{l.log}
-	diverged, err := r.ValidateFetch(log, f)
-	if diverged == nil && err == nil {
-		l.step(f.Fetched(r, log, eligible, time.Now()), nil)
+	r := l.Role()
+	if diverged, err := r.ValidateFetch(l.log, f); diverged != nil || err != nil {
+		return diverged, err
 	}
-	return diverged, err
-}
 
-// sendableLog is the history that followers see. It includes the batches that the leader is still flushing, so a
-// follower that is ahead of the leader's flushed end has not diverged.
-type sendableLog struct{ *engine.Log }
-
-func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
-	return l.Log.SendableEpochEnd(e)
+	e := f.Fetched(r, l.log, eligible, time.Now())
+	e.LeaderHeld = l.log.HeldEnd()
+	l.step(e, nil)
+	return nil, nil
 }
 
 // ReadForFollower reads batches for a follower in a leader epoch, including those that the leader is still flushing.
-// Errors: ErrNotLeader, those of engine.Log.ReadSendable, and Err once there is nothing left to send.
+// Errors: ErrNotLeader, those of engine.Log.ReadAppended, and Err once there is nothing left to send.
 func (l Leader) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int) (engine.Span, error) {
 	r := l.Role()
 	if !r.Leads() || r.Epoch != epoch {
 		return engine.Span{}, ErrNotLeader
 	}
 
-	span, err := l.log.ReadSendable(from, maxBytes)
+	span, err := l.log.ReadAppended(from, maxOffset, maxBytes)
 	if span.Size() > 0 {
 		return span, err
 	}
@@ -131,7 +126,7 @@ func (l Leader) FollowerReached(broker int32, end batch.Offset) bool {
 // Await queues the partition on a follower's Reader as soon as there are records to send at or after from.
 func (l Leader) Await(r *Reader, from batch.Offset) {
 	l.mu.Lock()
-	waits := l.err == nil && l.core.role.Leads() && max(l.sendable, l.core.flushed) <= from
+	waits := l.err == nil && l.core.role.Leads() && max(l.sendable, l.core.held, l.core.flushed) <= from
 	if waits {
 		l.waiters.followers[r] = from
 	}

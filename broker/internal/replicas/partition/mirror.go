@@ -102,11 +102,14 @@ func (l Leader) AppendMirrored(batches []byte, mirrors func() bool, w Waiter) er
 
 		end = b.NextOffset()
 		l.Traffic.appended(end-b.BaseOffset(), len(b))
+		var n notifications
+		readable := log.ReadableEnd() >= end
 		l.mu.Lock()
 		if _, lost := l.core.AckStatus(r.Epoch, end, true); !lost {
-			l.core.Step(Appended{end})
+			n = l.noteAppended(end, readable)
 		}
 		l.mu.Unlock()
+		n.deliver(l.Partition)
 	}
 
 	l.awaitCommit(r, end, w)

@@ -15,6 +15,7 @@ import (
 type Partition struct {
 	log   *engine.Log
 	role  atomic.Pointer[Role] // mirrors core.role
+	holds atomic.Bool          // mirrors Core.MayHold
 	high  atomic.Int64         // mirrors core.high for lock-free reads
 	peers *Peers               // nil on a standalone broker
 
@@ -73,19 +74,7 @@ func OpenAs(e *engine.Engine, name string, r Role, o engine.LogOptions, peers *P
 // observer keeps the engine's callbacks out of Partition's method set.
 type observer struct{ p *Partition }
 
-var _ engine.SendableObserver = observer{}
-
 func (o observer) Flushed(end batch.Offset) { o.p.step(Flushed{end}, nil) }
-
-// Sendable implements engine.SendableObserver. It bypasses the core, because sending commits nothing.
-func (o observer) Sendable(end batch.Offset) {
-	p := o.p
-	p.mu.Lock()
-	p.sendable = end
-	n := notifications{followers: p.waiters.followers.take(end)}
-	p.mu.Unlock()
-	n.deliver(p)
-}
 
 func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", engine.ErrFailed, err)) }
 
@@ -138,6 +127,12 @@ func (p *Partition) step(e Event, err error) {
 	switch e.(type) {
 	case RoleChanged, Fetched, Tick, LeaderCommitted:
 		p.log.SetReplicatedEnd(p.core.DeletesEnd())
+	}
+
+	switch e.(type) {
+	case RoleChanged, Cluster:
+		p.holds.Store(p.core.MayHold())
+		p.log.AllowHolding(p.holds.Load())
 	}
 
 	switch e.(type) {
@@ -236,9 +231,9 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 	if lost && failed == nil {
 		failed = ErrNotLeader
 	}
+	var n notifications
 	if !lost && !a.Duplicate {
-		// This event has no effects, so it need not go through step.
-		p.core.Step(Appended{a.Last + 1})
+		n = p.noteAppended(a.Last+1, a.Readable)
 	}
 	if a.Last < p.core.flushed {
 		reportFlushed(w)
@@ -252,6 +247,7 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 	}
 	p.mu.Unlock()
 
+	n.deliver(p)
 	switch {
 	case w != nil && ready:
 		w.Done(nil)
@@ -261,9 +257,21 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, h
 	return a, nil
 }
 
-// Read is engine.Log.Read. upper is a high watermark or last stable offset from Ends.
+// noteAppended records a leader's append, and returns the waiting followers if they can read it before its flush. The caller
+// holds mu.
+func (p *Partition) noteAppended(end batch.Offset, readable bool) (n notifications) {
+	// This event has no effects, so it need not go through step.
+	p.core.Step(Appended{end})
+	if readable {
+		p.sendable = max(p.sendable, end)
+		n.followers = p.waiters.followers.take(end)
+	}
+	return n
+}
+
+// Read is engine.Log.ReadAppended. upper is a high watermark or last stable offset from Ends.
 func (p *Partition) Read(from, upper batch.Offset, maxBytes int) (engine.Span, error) {
-	return p.log.Read(from, upper, maxBytes)
+	return p.log.ReadAppended(from, upper, maxBytes)
 }
 
 // Ends returns the high watermark and the matching last stable offset.
@@ -311,7 +319,7 @@ func (p *Partition) Role() *Role { return p.role.Load() }
 // Epoch returns the leader epoch.
 func (p *Partition) Epoch() batch.Epoch { return p.role.Load().Epoch }
 
-// Log returns the underlying log, for timestamp lookups.
+// Log returns the underlying log.
 func (p *Partition) Log() *engine.Log { return p.log }
 
 // History returns the log, as the pure cores see it.

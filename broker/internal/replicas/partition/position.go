@@ -2,7 +2,6 @@ package partition
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -16,6 +15,7 @@ type History interface {
 	FlushedEnd() batch.Offset
 	EndOffset() batch.Offset
 	EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool)
+	EpochBefore(end batch.Offset) batch.Epoch
 }
 
 // Position is a follower's fetch position.
@@ -25,6 +25,7 @@ type Position struct {
 	Epoch       batch.Epoch  // leader epoch in which it follows
 	LastEpoch   batch.Epoch  // leader epoch of its last record, or NoEpoch if the log is empty
 	End         batch.Offset // its flushed end
+	Held        batch.Offset // its receipt: the end of what it holds in memory, or 0
 	Start       batch.Offset // its log start offset
 	Full        bool         // it is out of disk space
 }
@@ -40,15 +41,15 @@ type Diverged struct {
 func (r *Role) Position(log History) Position {
 	end := log.FlushedEnd()
 	last := batch.NoEpoch
-	if epoch, _, ok := log.EpochEnd(1<<31 - 1); ok && end > log.StartOffset() {
-		last = epoch
+	if end > log.StartOffset() {
+		last = log.EpochBefore(end)
 	}
 	return Position{Broker: r.Self, Epoch: r.Epoch, LastEpoch: last, End: end}
 }
 
 // ValidateFetch checks that a follower can continue from its position. If its log diverges from the leader's, it
-// returns where. The errors are in Kafka's order: ErrFencedEpoch, ErrUnknownEpoch (the follower has newer metadata, or
-// this leader does not know yet where the previous epoch ends), ErrNotLeader, engine.ErrOffsetOutOfRange.
+// returns where. The errors are in Kafka's order: ErrFencedEpoch, ErrUnknownEpoch (the follower has newer metadata),
+// ErrNotLeader, engine.ErrOffsetOutOfRange.
 func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 	if err := r.CheckEpoch(f.Epoch); err != nil {
 		return nil, err
@@ -63,20 +64,15 @@ func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 	// Check for a divergence, except in records of the current epoch. Those come from this leader, flushed or not. It
 	// may count an acknowledgement of them at any moment, so it must never have them truncated.
 	if own := f.LastEpoch == r.Epoch && f.End <= log.EndOffset(); !own && f.LastEpoch != batch.NoEpoch {
-		// Read this before the end of the epoch, because the flush may finish between the two reads.
-		flushing := log.FlushedEnd() < log.EndOffset()
 		epoch, end, ok := log.EpochEnd(f.LastEpoch)
 		if ok && (epoch < f.LastEpoch || end < f.End) {
-			if newest, _, _ := log.EpochEnd(math.MaxInt32); flushing && epoch == newest && epoch < r.Epoch {
-				return nil, fmt.Errorf("%w: the leader is still flushing records of the previous epoch", ErrUnknownEpoch)
-			}
 			return &Diverged{epoch, end}, nil
 		}
 	}
 
 	// The fetch offset must be within the leader's log. A follower whose records all lie below the leader's log start
 	// cannot be compared, and may have diverged.
-	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || (f.End == start && f.LastEpoch != batch.NoEpoch) || f.End > end {
+	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || (f.End == start && f.LastEpoch != batch.NoEpoch) || max(f.End, f.Held) > end {
 		return nil, fmt.Errorf("%w: fetch offset %d, leader's log [%d, %d)", engine.ErrOffsetOutOfRange, f.End, start, end)
 	}
 	return nil, nil
@@ -84,7 +80,7 @@ func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 
 // Fetched returns the event for a position that the leader's role and log have validated.
 func (f Position) Fetched(r *Role, log History, eligible EligibleFunc, now time.Time) Fetched {
-	return Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Start: f.Start,
+	return Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Held: f.Held, Start: f.Start,
 		HasDeleted: f.Start < log.StartOffset(), Full: f.Full, Eligible: eligible, Now: now}
 }
 

@@ -21,7 +21,7 @@ type inflight struct {
 	bytes int
 }
 
-// Ack takes a follower's fetch offset and window. With a window, the send position stays ahead of the fetch offset.
+// Ack takes a follower's window, and its fetch offset or receipt. With a window, the send position stays ahead of the fetch offset.
 // Without one it returns to the fetch offset, and one response follows: that is how a follower starts, how it recovers
 // from an error.
 func (p *Progress) Ack(offset batch.Offset, window int) {

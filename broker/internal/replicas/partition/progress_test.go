@@ -37,24 +37,3 @@ func TestProgress(t *testing.T) {
 	p.Ack(40, 100)
 	want("an acknowledgement beyond the send position", 40, false)
 }
-
-// failedLog is a leader's log whose flush of the offsets from 5 to 8, in epoch 3, has failed.
-type failedLog struct{}
-
-func (failedLog) StartOffset() batch.Offset { return 0 }
-func (failedLog) FlushedEnd() batch.Offset  { return 5 }
-func (failedLog) EndOffset() batch.Offset   { return 8 }
-
-func (failedLog) EpochEnd(batch.Epoch) (batch.Epoch, batch.Offset, bool) { return 3, 5, true }
-
-// TestFollowerAheadOfTheFlush: a leader never has a follower truncate records that it sent in its current epoch.
-func TestFollowerAheadOfTheFlush(t *testing.T) {
-	t.Parallel()
-	r := Role{Self: 1, Leader: 1, Epoch: 3, Replicas: []int32{1, 2}}
-	for end, diverges := range map[batch.Offset]bool{5: false, 8: false, 9: true} {
-		got, err := r.ValidateFetch(failedLog{}, Position{Broker: 2, Epoch: 3, LastEpoch: 3, End: end})
-		if err != nil || (got != nil) != diverges {
-			t.Errorf("a follower at %d: %+v, %v", end, got, err)
-		}
-	}
-}

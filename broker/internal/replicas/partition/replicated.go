@@ -9,7 +9,7 @@ func (c *Core) Replicated() batch.Offset {
 	if !c.role.Leads() {
 		return c.leaderReplicated
 	}
-	end := c.high
+	end := min(c.high, c.flushed)
 	for _, b := range c.role.Replicas {
 		switch f := c.followers[b]; {
 		case b == c.role.Self:

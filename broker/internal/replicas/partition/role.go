@@ -15,7 +15,8 @@ type Role struct {
 	PartitionEpoch int32       // incremented by every change
 	Replicas       []int32
 	ISR            []int32
-	MinISR         int // the ISR size at which appends commit; it exceeds len(Replicas) only during a restore
+	MinISR         int  // the ISR size at which appends commit; it exceeds len(Replicas) only during a restore
+	Reassigning    bool // replicas are being added or removed
 
 	Deposed bool // the metadata names this broker as leader, but it has resigned and Leader is -1
 }

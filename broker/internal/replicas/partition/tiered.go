@@ -35,7 +35,7 @@ func (p *Partition) Extends(end batch.Offset, last batch.Epoch) (bool, error) {
 	}
 
 	// The epoch history may lack an epoch whose batches compaction has removed, so only a batch proves a divergence.
-	span, err := p.log.ReadSendable(end-1, 1)
+	span, err := p.log.ReadAppended(end-1, maxOffset, 1)
 	if err != nil {
 		return false, err
 	}

@@ -81,7 +81,7 @@ func testTombstonesWait(t *testing.T, joins bool) {
 }
 
 func TestDeletesEnd(t *testing.T) {
-	c := demotedLeader(2, []int32{1, 2}, Demotions{Brokers: []int32{3}})
+	c := demotedLeader(2, []int32{1, 2}, Cluster{Demoted: []int32{3}})
 	role := func(leader int32, epoch batch.Epoch, partitionEpoch int32, replicas ...int32) Event {
 		return RoleChanged{Role: Role{Self: 1, Leader: leader, Epoch: epoch, PartitionEpoch: partitionEpoch, Replicas: replicas,
 			ISR: []int32{1, 2}, MinISR: 2}, Now: noon}

@@ -16,7 +16,7 @@ type Waiter interface {
 // FlushWaiter is a Waiter that also wants to know when this broker has flushed its records.
 type FlushWaiter interface {
 	Waiter
-	// Flushed is called at most once, and always before a successful Done. The Partition's lock is held.
+	// Flushed is called at most once, and never after Done, which the flushes of the other replicas may cause first. The Partition's lock is held.
 	Flushed()
 }
 

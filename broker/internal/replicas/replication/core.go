@@ -60,6 +60,8 @@ type Replica interface {
 	Err() error
 	Blank() bool
 	ReportConsumers() bool
+	MayHold() bool
+	Receipt() batch.Offset
 
 	Receive(epoch batch.Epoch, batches []byte, buf partition.Buffer) error
 	UpdateHighWatermark(epoch batch.Epoch, high, replicated batch.Offset)
@@ -91,6 +93,7 @@ type Core struct {
 	flushing   []*replica                      // replicas with unflushed responses
 	realigning realignments
 	departures departures
+	receipts   receipts
 
 	inSession   bool      // a fetch was sent on the current connection
 	inFlight    int       // fetches without a response
@@ -119,12 +122,14 @@ type replica struct {
 	free            func()       // if not nil, called when the realignment of a removed replica ends
 
 	firstFetch int          // the number of the first fetch that named it since it was last realigned or refused, or 0
+	lastFetch  int          // the number of the last fetch that named it
 	leaderHigh batch.Offset // the highest high watermark in a response
 
-	pipelined  bool // the last response was appended, so the leader may keep its send position
-	continuity partition.Continuity
-	unflushed  []batch.Offset // the log's end after each response that is not acknowledged yet
-	flushing   bool           // it is in Core.flushing
+	pipelined   bool // the last response was appended, so the leader may keep its send position
+	continuity  partition.Continuity
+	unflushed   []unflushedResponse
+	owesReceipt bool // it has appended records since its last receipt
+	flushing    bool // it is in Core.flushing
 }
 
 // NewCore returns a Core without replicas.
@@ -199,6 +204,7 @@ func (c *Core) refetchAll() {
 		r := c.replicas[id]
 		r.pipelined = false
 		r.unflushed = nil
+		r.lastFetch = 0
 		r.flushing = false
 		if r.realign == nil {
 			c.pending = append(c.pending, r)
@@ -219,7 +225,8 @@ func (c *Core) Poll(now time.Time, brokerEpoch int64) (due bool, wait time.Durat
 		c.brokerEpoch = brokerEpoch
 		c.refetchAll()
 	}
-	c.deferUnflushed()
+	c.deferUnflushed(now)
+	wait = min(wait, c.scheduleReceipts(now))
 
 	// Keep one fetch waiting at the leader, unless every replica is delayed. A departure needs a response too.
 	if c.inFlight == 0 {
@@ -229,7 +236,7 @@ func (c *Core) Poll(now time.Time, brokerEpoch int64) (due bool, wait time.Durat
 }
 
 // Request builds an incremental fetch of the pending replicas, which the caller must send.
-func (c *Core) Request() *wire.FetchRequest {
+func (c *Core) Request(now time.Time) *wire.FetchRequest {
 	req := &wire.FetchRequest{
 		ReplicaID: c.Node, ReplicaEpoch: c.brokerEpoch, MaxWaitMs: int32(c.MaxWait.Milliseconds()),
 		MinBytes: 1, MaxBytes: int32(c.MaxBytes), SessionEpoch: 1,
@@ -242,16 +249,17 @@ func (c *Core) Request() *wire.FetchRequest {
 	c.inFlight++
 
 	// Poll has done this already, but a partition may have been added while the shell connected.
-	c.deferUnflushed()
+	c.deferUnflushed(now)
 
 	// The fetch offset of each partition is its flushed end, which the leader takes as an acknowledgement (F1).
 	for _, r := range c.pending {
-		if r.removed || r.realign != nil {
+		if r.removed || r.realign != nil || r.lastFetch == c.answered+c.inFlight {
 			continue
 		}
+		r.lastFetch = c.answered + c.inFlight
 		pos := r.Role().Position(r.log)
 		r.start = r.log.StartOffset()
-		r.firstFetch = cmp.Or(r.firstFetch, c.answered+c.inFlight)
+		r.firstFetch = cmp.Or(r.firstFetch, r.lastFetch)
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != wire.UUID(r.id.Topic) {
 			req.Topics = append(req.Topics, wire.FetchRequestTopic{TopicID: wire.UUID(r.id.Topic)})
 		}
@@ -260,7 +268,7 @@ func (c *Core) Request() *wire.FetchRequest {
 			PartitionIndex: r.id.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End),
 			LastFetchedEpoch:  int32(pos.LastEpoch),
 			PartitionMaxBytes: int32(c.maxBytes(r)), LogStartOffset: int64(r.start), WindowBytes: int32(c.window(r)),
-			HasConsumers: r.ReportConsumers(),
+			HasConsumers: r.ReportConsumers(), HeldOffset: int64(c.receiptOf(r, pos.End)),
 		})
 	}
 
@@ -314,7 +322,7 @@ func (c *Core) releaseDelayed(now time.Time) (next time.Duration) {
 // deferUnflushed holds back the partitions that are to fetch without a window, until their logs are flushed. The leader
 // responds from the fetch offset and compares the logs only up to there, so an unflushed tail from an older epoch would
 // escape the divergence check.
-func (c *Core) deferUnflushed() {
+func (c *Core) deferUnflushed(now time.Time) {
 	c.pending = slices.DeleteFunc(c.pending, func(r *replica) bool {
 		if r.removed || r.realign != nil || c.window(r) > 0 || r.Err() != nil {
 			return false
@@ -324,14 +332,14 @@ func (c *Core) deferUnflushed() {
 			return false
 		}
 		r.unflushed = r.unflushed[:0]
-		c.awaitFlush(r, end)
+		c.awaitFlush(r, end, now)
 		return true
 	})
 }
 
 // awaitFlush schedules an acknowledgement for when the log is flushed up to end.
-func (c *Core) awaitFlush(r *replica, end batch.Offset) {
-	r.unflushed = append(r.unflushed, end)
+func (c *Core) awaitFlush(r *replica, end batch.Offset, now time.Time) {
+	r.unflushed = append(r.unflushed, unflushedResponse{end, now})
 	if !r.flushing {
 		r.flushing = true
 		c.flushing = append(c.flushing, r)
@@ -340,10 +348,12 @@ func (c *Core) awaitFlush(r *replica, end batch.Offset) {
 
 // AcknowledgeFlushed schedules a fetch for the partitions that have flushed at least one whole response.
 func (c *Core) AcknowledgeFlushed(now time.Time) {
+	c.receipts.oldest = time.Time{}
 	c.flushing = slices.DeleteFunc(c.flushing, func(r *replica) bool {
 		// Count the responses that are flushed. AwaitFlush asks for a wake-up at the first one that is not.
 		n := 0
-		for n < len(r.unflushed) && !r.removed && !r.AwaitFlush(r.unflushed[n]) {
+		for n < len(r.unflushed) && !r.removed && !r.AwaitFlush(r.unflushed[n].end) {
+			c.receipts.noteFlush(r.unflushed[n], now)
 			n++
 		}
 
@@ -358,6 +368,9 @@ func (c *Core) AcknowledgeFlushed(now time.Time) {
 
 		r.unflushed = slices.Delete(r.unflushed, 0, n)
 		r.flushing = len(r.unflushed) > 0 && !r.removed
+		if r.flushing {
+			c.receipts.noteUnflushed(r.unflushed[0])
+		}
 		return !r.flushing
 	})
 }

@@ -11,7 +11,7 @@
 //  2. The leader records that position as an acknowledgement (Session.Fetch), and holds the fetch.
 //  3. When the partition has new records, the leader puts them into the response (Session.Fill).
 //  4. The follower appends them (Core.HandleResponse). After their flush it queues the partition for the next fetch
-//     (Core.AcknowledgeFlushed).
+//     (Core.AcknowledgeFlushed). If the flush takes long, it sends a receipt first.
 //
 // There are two connections for each leader, one for the replicas in the ISR and one for those that catch up. Each has
 // up to three fetches outstanding. A fetch names only the partitions that have flushed a response since the last one,
@@ -25,6 +25,7 @@
 //	session.go       Session: the leader's side of one connection
 //	priority.go      which partitions a Session sends first
 //	core.go          Core: the follower's state of each partition, and what the next fetch names
+//	receipt.go       when a follower reports records that it has not flushed
 //	lane.go          which connection a replica uses, and how it changes to the other
 //	response.go      what a response appends, and the backoff after an error
 //	realign.go       truncation and reset of a diverged log, and the refusal to truncate committed records
@@ -45,8 +46,8 @@
 //
 // A partition starts with a probe: a fetch without a window, to which the leader responds once, from the fetch offset.
 // After a response has been appended, fetches carry a window (wire.FetchRequestPartition.WindowBytes), and the leader
-// sends up to that many bytes ahead of the acknowledgements (partition.Progress). Any error, truncation, new connection
-// or new leader epoch returns the partition to a probe. A throttled partition only probes.
+// sends up to that many bytes ahead of the acknowledgements and receipts (partition.Progress). Any error, truncation,
+// new connection or new leader epoch returns the partition to a probe. A throttled partition only probes.
 //
 // # Consumers on a follower
 //
@@ -74,6 +75,7 @@
 //	    offset. A stale replica appends nothing more, and package reconcile replaces it.
 //	F8  A replica is in one lane at a time, and takes no response from an earlier time in that lane. The lanes are not
 //	    ordered, so a late divergence would truncate records that the replica has acknowledged in the other.
+//	F9  A receipt covers only records that the leader of its epoch has sent or compared, and never stands for a flush.
 //
 // # Design
 //

@@ -230,7 +230,7 @@ func (f *fetcher) connect() error {
 func (f *fetcher) request() *wire.FetchRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.core.Request()
+	return f.core.Request(time.Now())
 }
 
 // receive is the connection's applyFunc.

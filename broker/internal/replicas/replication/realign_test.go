@@ -118,7 +118,7 @@ func TestRealignmentRunsOnce(t *testing.T) {
 		t.Fatalf("%d resets have started, want 1", len(started))
 	}
 	core.Realigned(now, started[0], started[0].Run())
-	if fetch := core.Request().Topics[0].Partitions; !slices.ContainsFunc(fetch, func(p wire.FetchRequestPartition) bool {
+	if fetch := core.Request(time.Time{}).Topics[0].Partitions; !slices.ContainsFunc(fetch, func(p wire.FetchRequestPartition) bool {
 		return p.PartitionIndex == 0 && p.FetchOffset == 10
 	}) {
 		t.Errorf("after the reset, the fetch has %+v", fetch)

@@ -120,7 +120,9 @@ func (c *Core) receive(now time.Time, r *replica, epoch batch.Epoch, in *wire.Fe
 	c.received.Add(uint64(len(in.Records)))
 	r.pipelined = true
 	r.continuity.Appended(batch.Offset(in.Tags.Covers.Next))
-	c.awaitFlush(r, r.log.EndOffset())
+	c.awaitFlush(r, r.log.EndOffset(), now)
+	r.owesReceipt = r.MayHold()
+	c.receipts.owed = c.receipts.owed || r.owesReceipt
 
 	// Settings.MoveRate applies only to the records that the leader had committed at this first response.
 	if r.backlogEnd == 0 {

@@ -138,7 +138,8 @@ func (s *Session[P]) update(req *wire.FetchRequest, topic wire.UUID, in *wire.Fe
 	// The position is the follower's acknowledgement. Recording it may commit records and complete their producers.
 	at := partition.Position{
 		Broker: req.ReplicaID, BrokerEpoch: req.ReplicaEpoch, Epoch: id.epoch, LastEpoch: batch.Epoch(in.LastFetchedEpoch),
-		End: batch.Offset(in.FetchOffset), Start: batch.Offset(in.LogStartOffset), Full: in.PartitionMaxBytes < 0,
+		End: batch.Offset(in.FetchOffset), Held: batch.Offset(in.HeldOffset), Start: batch.Offset(in.LogStartOffset),
+		Full: in.PartitionMaxBytes < 0,
 	}
 	if diverged, err := s.host.RecordFetch(p, at, eligible); err != nil || diverged != nil {
 		s.forget(p)
@@ -158,7 +159,7 @@ func (s *Session[P]) update(req *wire.FetchRequest, topic wire.UUID, in *wire.Fe
 	c.fetched = id
 	c.maxBytes = int(in.PartitionMaxBytes)
 	c.start = at.Start
-	c.progress.Ack(at.End, int(in.WindowBytes))
+	c.progress.Ack(max(at.End, at.Held), int(in.WindowBytes))
 	c.hasConsumers = in.HasConsumers
 	s.consumersWait = s.consumersWait || in.HasConsumers
 

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
@@ -130,9 +129,9 @@ func (r *reconciler) tick(now time.Time) {
 
 // tickerOf returns a function that tells a replica about the brokers of an image, and lets a leader check its followers.
 func tickerOf(i *meta.Image, now time.Time) func(*partition.Partition, meta.Replicas) {
-	eligible, demoted, racks := i.EligibleForISR, i.DemotedBrokers(), decisions.DemotionRacks(i)
+	eligible, clusterOf := i.EligibleForISR, reconcile.ClusterOf(i)
 	return func(p *partition.Partition, at meta.Replicas) {
-		p.SetDemotions(partition.Demotions{Brokers: demoted, Racks: racks, Awaited: decisions.AwaitsDemoted(at, demoted)})
+		p.SetCluster(clusterOf(at))
 		if p.Role().Leads() {
 			partition.Leader{Partition: p}.Tick(now, eligible)
 		}
@@ -253,8 +252,9 @@ func (r *reconciler) applyTopic(before, i *meta.Image, t *meta.Topic) error {
 	err := forEach(len(p.affected), parallelism(&next.options), func(k int) (err error) {
 		n := p.affected[k]
 		p.slots[n], p.roleChanged[k], err = r.replicas.apply(i, next, n, p.slots[n])
-		if s := p.slots[n]; !p.applyAll && err == nil && s.p != nil && s.err == nil {
-			// The ISR may be due for its next change, which should not wait for the next tick.
+		if s := p.slots[n]; err == nil && s.p != nil && s.err == nil {
+			// A new replica does not know the cluster yet, and an ISR may be due for its next change. Neither should wait for
+			// the next tick.
 			tick(s.p, t.Replicas.At(n))
 		}
 		return err

@@ -121,10 +121,10 @@ func (r *localReplica) Log() reconcile.LogState {
 
 // logState returns what an open log says about itself.
 func logState(p *partition.Partition) reconcile.LogState {
-	log, replica := p.Log(), p.Log()
-	erased, _ := replica.Erased()
+	log := p.Log()
+	erased, _ := log.Erased()
 	return reconcile.LogState{Open: true, Corrupt: len(log.Corruptions()) > 0, Start: log.StartOffset(), End: log.EndOffset(),
-		Suspect: replica.Suspect(), Diverged: replica.Diverged(), Erased: erased}
+		Suspect: log.Suspect(), LostHeld: log.LostHeld(), Diverged: log.Diverged(), Erased: erased}
 }
 
 func (r *localReplica) PrepareToLead() error {

@@ -140,13 +140,13 @@ func (v *Verifier) digest(ctx context.Context, r rpc.DigestRequest, read func(n 
 	return out
 }
 
-// caughtUp returns the local replica once it is in the request's epoch and has reached its high watermark, or nil.
+// caughtUp returns the local replica once it is in the request's epoch and has flushed up to its high watermark, or nil.
 func (v *Verifier) caughtUp(ctx context.Context, r rpc.DigestRequest) *partition.Partition {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	for {
 		_, p := v.local(decisions.Partition{Topic: r.Topic, Index: r.Index})
-		if p != nil && p.Epoch() == r.Epoch && p.HighWatermark() >= r.High {
+		if p != nil && p.Epoch() == r.Epoch && min(p.HighWatermark(), p.Log().FlushedEnd()) >= r.High {
 			return p
 		}
 		if !signal(nil).wait(ctx, catchUpInterval) {

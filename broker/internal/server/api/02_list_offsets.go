@@ -182,7 +182,7 @@ func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, i
 		out.LeaderEpoch = int32(p.EpochAt(batch.Offset(out.Offset)))
 	case ts == maxTimestamp && r.version >= 7:
 		// As in Kafka, there is no fallback if that record is uncommitted.
-		return fillFound(r, p, p.Log().MaxTimestamp, end, out)
+		return fillFound(r, p, p.MaxTimestamp, end, out)
 	case ts == latestTieredTimestamp && r.version >= 9:
 		if tiered && remote.End > remote.Start {
 			out.Offset, out.LeaderEpoch = int64(remote.End-1), int32(remote.LastEpoch)
@@ -195,7 +195,7 @@ func fillOffset(r *request, t *topics.Topic, p *partition.Partition, ts int64, i
 	case ts < 0:
 		return fmt.Errorf("%w %d in version %d", errTimestamp, ts, r.version)
 	default:
-		return fillFound(r, p, func() (engine.Timestamped, bool, error) { return p.Log().OffsetForTime(ts) }, end, out)
+		return fillFound(r, p, func() (engine.Timestamped, bool, error) { return p.OffsetForTime(ts) }, end, out)
 	}
 	return nil
 }

@@ -32,6 +32,10 @@ func (a *ack) Flushed() {
 
 // observe records the phases of a successful request whose response has just been sent.
 func (t *producePhases) observe(to *metrics.ProducePhases) {
+	if t.unflushed.Load() > 0 {
+		// The followers' flushes have committed a batch before this broker's.
+		t.dequeued, t.flushed = 0, 0
+	}
 	to.Queue.Observe(t.dequeued)
 	to.Flush.Observe(t.flushed - t.dequeued)
 	to.Replication.Observe(t.committed - t.flushed)

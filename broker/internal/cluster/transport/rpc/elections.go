@@ -36,13 +36,27 @@ type Log struct {
 	Suspect    bool         `json:"Suspect,omitzero"`
 	Partial    bool         `json:"Partial,omitzero"`
 	Short      bool         `json:"Short,omitzero"`
+	LostHeld   bool         `json:"LostHeld,omitzero"`
+
+	Earlier [decisions.EarlierEpochs]epochEnd `json:"Earlier,omitzero"`
+}
+
+// epochEnd is a decisions.EpochEnd.
+type epochEnd struct {
+	Epoch batch.Epoch  `json:"Epoch,omitzero"`
+	End   batch.Offset `json:"End,omitzero"`
 }
 
 // FromLogs converts reports to their message, in the order of the terms.
 func FromLogs(all []decisions.Leadership, logs map[decisions.Leadership]decisions.Log) (out Logs) {
 	for _, t := range all {
 		if l, ok := logs[t]; ok {
-			out = append(out, Log{fromLeadership(t), l.Offline, l.LastEpoch, l.Start, l.End, l.Committed, l.Suspect, l.Partial, l.Short})
+			message := Log{Leadership: fromLeadership(t), Offline: l.Offline, LastEpoch: l.LastEpoch, Start: l.Start, End: l.End,
+				Committed: l.Committed, Suspect: l.Suspect, Partial: l.Partial, Short: l.Short, LostHeld: l.LostHeld}
+			for i, at := range l.Earlier {
+				message.Earlier[i] = epochEnd(at)
+			}
+			out = append(out, message)
 		}
 	}
 	return out
@@ -52,8 +66,12 @@ func FromLogs(all []decisions.Leadership, logs map[decisions.Leadership]decision
 func (all Logs) Decisions() map[decisions.Leadership]decisions.Log {
 	logs := make(map[decisions.Leadership]decisions.Log, len(all))
 	for _, l := range all {
-		logs[l.Leadership.decisions()] = decisions.Log{Offline: l.Offline, LastEpoch: l.LastEpoch, Start: l.Start, End: l.End,
-			Committed: l.Committed, Suspect: l.Suspect, Partial: l.Partial, Short: l.Short}
+		log := decisions.Log{Offline: l.Offline, LastEpoch: l.LastEpoch, Start: l.Start, End: l.End,
+			Committed: l.Committed, Suspect: l.Suspect, Partial: l.Partial, Short: l.Short, LostHeld: l.LostHeld}
+		for i, at := range l.Earlier {
+			log.Earlier[i] = decisions.EpochEnd(at)
+		}
+		logs[l.Leadership.decisions()] = log
 	}
 	return logs
 }

@@ -107,7 +107,8 @@ var samples = map[int8][2]any{
 		ShareStatuses{{true, 20, 9, 1_700_000_000_000, time.Minute, 0.25, 7, 3}}},
 
 	CallSurvey: {Survey{42, FromLeaderships(terms)}, FromLogs(terms, map[decisions.Leadership]decisions.Log{
-		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true, Short: true}})},
+		terms[0]: {Offline: true, LastEpoch: 3, Start: 10, End: 20, Committed: 15, Suspect: true, Partial: true, Short: true,
+			LostHeld: true, Earlier: [3]decisions.EpochEnd{{Epoch: 2, End: 18}, {Epoch: 1, End: 16}, {Epoch: -1, End: 14}}}})},
 	CallObject: {Objections{2, 17, objections}, Conflicts(objections)},
 	CallSchemaFetch: {SchemaFetch{Topic: meta.UUID{7}, From: 5, Wait: true, Barrier: true},
 		SchemaRecords{Batches: []byte("batches"), Next: 8, End: 9, Settled: true}},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/streambus/streambus/broker/internal/cluster/decisions"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/replicas/partition"
 	"github.com/streambus/streambus/engine"
@@ -59,7 +60,7 @@ func apply(r Replica, f facts, minISR int, offline error) (now Result) {
 	old, to := r.Role(), f.at
 	role := partition.Role{
 		Self: f.node, Leader: to.Leader, Epoch: to.Epoch, PartitionEpoch: to.PartitionEpoch, Replicas: to.Brokers, ISR: to.ISR,
-		MinISR: minISR,
+		MinISR: minISR, Reassigning: len(to.Adding)+len(to.Removing) > 0,
 	}
 
 	switch {
@@ -158,6 +159,19 @@ func prepareToLead(r Replica, role partition.Role) error {
 		return err
 	}
 	return r.PrepareToLead()
+}
+
+// ClusterOf returns a function that describes an image for the replicas of a partition.
+func ClusterOf(i *meta.Image) func(meta.Replicas) partition.Cluster {
+	c := partition.Cluster{Holding: i.Level(meta.ReplicationVersion) >= 1, Demoted: i.DemotedBrokers(), Racks: map[int32]string{}}
+	for id, b := range i.Registered {
+		c.Racks[id] = b.Rack
+	}
+	return func(at meta.Replicas) partition.Cluster {
+		c := c
+		c.Awaited = decisions.AwaitsDemoted(at, c.Demoted)
+		return c
+	}
 }
 
 // Electable reports whether a broker is in the ISR or among the eligible leader replicas.

@@ -14,6 +14,7 @@ type LogState struct {
 
 	Start, End batch.Offset
 	Suspect    bool // see engine.Log.Suspect
+	LostHeld   bool // see engine.Log.LostHeld
 	Diverged   bool // see engine.Engine.MarkDiverged
 	Erased     engine.Erased
 	Compact    bool // its topic's cleanup.policy includes compact
@@ -51,7 +52,7 @@ func (l LogState) State() State {
 		return Replacing
 	case l.Corrupt:
 		return Damaged
-	case l.Suspect:
+	case l.Suspect || l.LostHeld:
 		return Suspect
 	}
 	return Intact
@@ -66,5 +67,18 @@ func Describe(role *partition.Role, log partition.History, high batch.Offset, l 
 	// A short log is also reported as suspect, because a controller of an older release does not know Short.
 	return decisions.Log{LastEpoch: at.LastEpoch, Start: log.StartOffset(), End: at.End,
 		Committed: partition.Committed(log, high, l.Erased, decisions.LastUnclean(at.Epoch)),
-		Short:     short, Partial: state >= Damaged, Suspect: l.Suspect || short}
+		Short:     short, Partial: state >= Damaged, Suspect: l.Suspect || short, LostHeld: l.LostHeld,
+		Earlier: earlierEpochs(log, at.LastEpoch)}
+}
+
+// earlierEpochs returns the ends of a log's newest leader epochs before its last.
+func earlierEpochs(log partition.History, last batch.Epoch) (all [decisions.EarlierEpochs]decisions.EpochEnd) {
+	for i := range all {
+		epoch, end, ok := log.EpochEnd(last - 1)
+		if !ok || end <= log.StartOffset() || log.EpochBefore(end) != epoch {
+			break
+		}
+		all[i], last = decisions.EpochEnd{Epoch: epoch, End: end}, epoch
+	}
+	return all
 }

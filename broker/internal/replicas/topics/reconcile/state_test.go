@@ -11,9 +11,10 @@ import (
 // logUpTo is a flushed log of one epoch.
 type logUpTo batch.Offset
 
-func (logUpTo) StartOffset() batch.Offset  { return 0 }
-func (l logUpTo) FlushedEnd() batch.Offset { return batch.Offset(l) }
-func (l logUpTo) EndOffset() batch.Offset  { return batch.Offset(l) }
+func (logUpTo) StartOffset() batch.Offset            { return 0 }
+func (l logUpTo) FlushedEnd() batch.Offset           { return batch.Offset(l) }
+func (l logUpTo) EndOffset() batch.Offset            { return batch.Offset(l) }
+func (logUpTo) EpochBefore(batch.Offset) batch.Epoch { return 0 }
 func (l logUpTo) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	return 0, batch.Offset(l), e >= 0
 }
