@@ -51,7 +51,7 @@ demo: build ## start a broker, run a short spike against it, verify every record
 CHECKS := test test-portable test-often test-e2e test-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
-STANDINS := ./loadscript/internal/prepare/cluster/testdata/fakestreambus
+STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
 test-e2e test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
@@ -112,10 +112,11 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format recovery/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core digest diskmodel epochs erased index logdir logstate producer recovery seal txn volume watermark) \
-	loadscript/cmd $(addprefix loadscript/internal/,plan prepare/topiccheck run/workload measure/ledger measure/reply evaluate) \
-	$(addprefix loadscript/internal/records/,gen inputfile schema stamps)
-# The race tests of package broker are in broker/tests.
-CONCURRENT = $(filter-out ./broker $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...)))
+	loadscript/cmd $(addprefix loadscript/internal/,plan script ledger report evaluate output/compare output/sweep) \
+	$(addprefix loadscript/internal/records/,gen inputfile schema stamps topiccheck)
+# The race tests of package broker are in broker/tests. Package pace is the only concurrent one in its folder.
+CONCURRENT = $(filter-out ./broker $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...))) \
+	./loadscript/internal/plan/pace
 
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
@@ -228,7 +229,7 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
 	$(GO) test -count=1 -v -tags $(TAGS),clients -run 'ApacheAvro$$' ./wire/schema/avro
 	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
-	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./wire/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/prepare/cluster ./loadscript/internal/run/drive ./loadscript/cmd/loadscript
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./wire/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/runner ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
 test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, delivery reports under faults, the short differential test, and two switches between clusters; installs them
@@ -271,7 +272,7 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 docs: ## regenerate docs/reference from the source and bench/results
 	$(GO) test -count=1 ./broker/cmd/streambus ./broker/admin/internal/mirror ./broker/internal/server/metrics ./broker/internal/server/api -run '^Test(Docs|Served)$$' -rewrite
 	$(GO) test -count=1 -tags $(TAGS),e2e,clients ./broker/clients -run '^Test(Docs|DifferentialDocs|EdgeCases)$$' -rewrite
-	$(GO) test -count=1 ./loadscript/internal/plan/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
+	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) run ./tools/benchreport docs
 
 ##@ More checks and generated files

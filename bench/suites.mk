@@ -65,7 +65,7 @@ benchmark-loadscript: build ## loadscript's pacing accuracy up to 200,000 record
 	@echo '== loadscript: pacing, and throughput against kafka-producer-perf-test'
 	@echo 'Kafka is skipped without its jars, which make test-clients installs.'
 	@PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(KEPT) -name loadscript -- \
-		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/run/drive
+		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/runner
 
 .PHONY: benchmark-failover
 benchmark-failover: FAULTS ?= 100
@@ -75,7 +75,7 @@ benchmark-failover: build ## write unavailability when one broker of three is ki
 	@echo '== failover: three StreamBus brokers, then Apache Kafka'
 	@echo 'Kafka is skipped without its jars, which make test-clients installs.'
 	@PATH="$(CURDIR)/bin:$$PATH" KAFKA_HOME="$(abspath $(or $(KAFKA_JARS),bin/clients/kafka-4))" $(KEPT) -name failover -- \
-		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/prepare/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS) $(if $(EVENTS),-failover.only=$(EVENTS))
+		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS) $(if $(EVENTS),-failover.only=$(EVENTS))
 
 .PHONY: benchmark-degraded
 benchmark-degraded: build ## acks=all latency beside a slow disk and beside a catch-up, 3 runs of about 2 minutes; OTHER=path/streambus RECORD=1

@@ -38,7 +38,7 @@ func served(t *testing.T) map[string]metric {
 		all[name] = metric{}
 	}
 	line := regexp.MustCompile(`(?m)^//\t([a-z_]+)(?:\{([a-z,]*)\})? +(histogram)?`)
-	found := line.FindAllStringSubmatch(text(t, "../loadscript/internal/measure/live/doc.go"), -1)
+	found := line.FindAllStringSubmatch(text(t, "../loadscript/internal/output/live/doc.go"), -1)
 	for _, m := range found {
 		labels := []string{"scenario"}
 		if m[2] != "" {

@@ -64,9 +64,9 @@ func TestEachKindOfRule(t *testing.T) {
 		{"wire/x.go", m + "engine/batch", "wire may import"},
 		{"wire/x_test.go", m + "engine/batch", ""},
 		{"wire/x_test.go", m + "engine/disk", "wire may import"},
-		{"loadscript/internal/run/drive/x.go", m + "broker", "loadscript may import"},
-		{"loadscript/internal/run/drive/x.go", m + "engine/batch", "loadscript may import"},
-		{"loadscript/internal/run/drive/x.go", m + "wire", "loadscript may import"},
+		{"loadscript/internal/runner/x.go", m + "broker", "loadscript may import"},
+		{"loadscript/internal/runner/x.go", m + "engine/batch", "loadscript may import"},
+		{"loadscript/internal/runner/x.go", m + "wire", "loadscript may import"},
 		{"broker/x.go", m + "loadscript/internal/plan", "broker may import"},
 		{"broker/admin/x.go", m + "broker/internal/cluster/meta", "admin may import"},
 		{"broker/internal/console/web/x.go", m + "broker/internal/replicas/topics", "web may import"},
@@ -79,8 +79,8 @@ func TestEachKindOfRule(t *testing.T) {
 
 		{"engine/internal/compact/x.go", m + "engine/disk", "only pure packages"},
 		{"engine/internal/compact/x.go", m + "internal/humanize", ""},
-		{"loadscript/internal/plan/x.go", m + "loadscript/internal/run/kclient", "only pure packages"},
-		{"loadscript/internal/plan/omb/x.go", m + "wire/client", ""},
+		{"loadscript/internal/plan/x.go", m + "loadscript/internal/cluster/kclient", "only pure packages"},
+		{"loadscript/internal/script/omb/x.go", m + "wire/client", ""},
 
 		{"broker/x.go", m + "broker/internal/testsupport/harness", "test helper"},
 		{"engine/x.go", m + "internal/testsupport/launch", "test helper"},
@@ -89,7 +89,7 @@ func TestEachKindOfRule(t *testing.T) {
 
 		{"broker/internal/server/api/x.go", "github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},
 		{"broker/internal/server/api/x_test.go", "github.com/twmb/franz-go/pkg/kmsg", ""},
-		{"loadscript/internal/run/drive/x.go", "github.com/twmb/franz-go/pkg/kfake", "may be imported only in"},
+		{"loadscript/internal/runner/x.go", "github.com/twmb/franz-go/pkg/kfake", "may be imported only in"},
 		{"engine/internal/commit/x.go", "github.com/pawelgaczynski/giouring", "may be imported only in"},
 		{"loadscript/internal/plan/x.go", "go.starlark.net/starlark", "may be imported only in"},
 	} {

@@ -17,12 +17,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
-	"github.com/streambus/streambus/loadscript/internal/plan/omb"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/omb"
 	"github.com/streambus/streambus/wire/client"
 )
 

@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
+	"github.com/streambus/streambus/loadscript/internal/cluster"
 )
 
 // earlierLogs holds the paths of an earlier run's broker logs. The brokers start before a run knows whether it is refused,

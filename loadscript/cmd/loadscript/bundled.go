@@ -14,9 +14,9 @@ import (
 
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/sandbox"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
+	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 	"github.com/streambus/streambus/scripts"
 )
 

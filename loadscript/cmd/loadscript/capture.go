@@ -17,15 +17,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/recorder"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/units"
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
 	"github.com/streambus/streambus/loadscript/internal/records/datafile"
 	"github.com/streambus/streambus/loadscript/internal/records/mask"
-	"github.com/streambus/streambus/loadscript/internal/records/recorder"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/kclient"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 const captureLong = `Copies a time range of topics into a file, with keys, headers, tombstones, partitions and timestamps. A script sends
@@ -76,7 +76,7 @@ func newCapture(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&f.from, "from", "start", "`time` of the first record")
 	flags.StringVar(&f.to, "to", "end", "`time` before which the capture ends")
 	flags.StringVar(&f.isolation, "isolation", "read_committed", "isolation `level`; read_uncommitted includes aborted and open transactions")
-	flags.DurationVar(&f.timeout, "timeout", drive.DefaultPrepare, "give up after this `time` without progress")
+	flags.DurationVar(&f.timeout, "timeout", runner.DefaultPrepare, "give up after this `time` without progress")
 	flags.BoolVar(&f.force, "force", false, "replace an existing file")
 	flags.StringArrayVar(&f.mask, "mask", nil, "replace the data at this `path` by pseudonyms; can be repeated")
 	f.cluster.masking.add(flags)

@@ -15,11 +15,11 @@ import (
 	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/internal/textfile"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 // clusterFlags select the cluster that a run starts.
@@ -45,7 +45,7 @@ func (o *runOptions) addClusterFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&o.AllowCapturedTopic, "allow-captured-topic", false, "let replay() write to a topic from which its capture was taken")
 	flags.BoolVar(&o.RegisterSchemas, "register-schemas", false, "let replay() register the captured schemas that --schema-registry lacks")
 	addSkipTopicCheck(flags, &o.SkipTopicCheck)
-	flags.DurationVar(&o.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
+	flags.DurationVar(&o.Prepare, "prepare-limit", runner.DefaultPrepare, "give up if setup makes no progress for this `time`")
 	o.RegistryFlags.add(flags)
 }
 
@@ -186,7 +186,7 @@ func checkDataDir(p *plan.Plan, o cluster.Options, note func(string)) []checks.R
 }
 
 // useCluster points the engine at a cluster that the run started.
-func useCluster(c *cluster.Cluster, o *drive.Options) {
+func useCluster(c *cluster.Cluster, o *runner.Options) {
 	o.Brokers, o.Dead, o.Control, o.Peers, o.FreeSpace = c.Addrs(), c.Dead(), c, c.Peers(), c.FreeSpace
 	o.BrokerPIDs = func() map[int32]int {
 		pids := map[int32]int{}

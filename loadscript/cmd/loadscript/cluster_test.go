@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
 )
 
 func TestClusterFlag(t *testing.T) {

@@ -17,11 +17,11 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/docgen"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/docgen"
 	"github.com/streambus/streambus/wire/client"
 )
 

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/cluster/drill"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/drill"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/kclient"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
 )
 
 // drillFlags hold the commands with which a run disrupts the user's own cluster.
@@ -32,7 +32,7 @@ type drillFlags struct {
 
 	hooks    drill.Hooks // set by check
 	rolls    bool        // the hooks restart every broker, rather than apply the script's faults
-	restarts int         // the brokers that the command of --while must restart, as in drive.Operation
+	restarts int         // the brokers that the command of --while must restart, as in runner.Operation
 	topics   []string    // of the plan
 
 	// These commands restart the user's application and check its output. They are not among hooks.
@@ -108,7 +108,7 @@ func (f *drillFlags) check(flags *pflag.FlagSet, p *plan.Plan, brokers []string)
 	if len(f.hooks) > 0 && slices.ContainsFunc(p.Scenarios, func(s plan.Scenario) bool { return plan.AnyFault(s.Faults, (*plan.Fault).Exits) }) {
 		return nil
 	}
-	if err := drive.CheckOperation(p); err != nil {
+	if err := runner.CheckOperation(p); err != nil {
 		return usagef("%s cannot hold the load: %v", flag, err)
 	}
 	f.rolls = len(f.hooks) > 0
@@ -132,7 +132,7 @@ func (f *drillFlags) expectedRestarts(p *plan.Plan) (int, error) {
 	case f.expect != "" && f.while == "":
 		return 0, usagef("--expect-restarts needs --while")
 	case f.expect == "all", f.expect == "" && slices.ContainsFunc(p.Scenarios, plan.Scenario.AwaitsIncidents):
-		return drive.AllBrokers, nil
+		return runner.AllBrokers, nil
 	case f.expect == "":
 		return 0, nil
 	}
@@ -160,7 +160,7 @@ func (f *drillFlags) describe(w io.Writer) {
 	switch {
 	case f.while != "":
 		restarted := ""
-		if f.restarts == drive.AllBrokers {
+		if f.restarts == runner.AllBrokers {
 			restarted = ", every broker has restarted,"
 		} else if f.restarts > 0 {
 			restarted = ", " + text.Plural(f.restarts, "broker") + " restarted,"
@@ -186,7 +186,7 @@ func (f *drillFlags) describe(w io.Writer) {
 }
 
 // use gives the engine the commands. Their output goes to a file in dir, which done closes.
-func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (done func(), err error) {
+func (f *drillFlags) use(ctx context.Context, o *runner.Options, dir string) (done func(), err error) {
 	if f.while == "" && len(f.hooks) == 0 && f.application == "" && f.verify == "" {
 		return func() {}, nil
 	}
@@ -214,7 +214,7 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 		o.RestartApplication = func(group string) error { return operator.RestartApplication(f.application, group) }
 	}
 	if f.verify != "" {
-		o.Verify = func(ctx context.Context, scenario string, inputs drive.InputFiles) error {
+		o.Verify = func(ctx context.Context, scenario string, inputs runner.InputFiles) error {
 			return operator.Verify(ctx, f.verify, inputs.Acknowledged, []string{
 				"SCENARIO=" + scenario, "BROKERS=" + strings.Join(o.Brokers, ","),
 				"INPUTS=" + inputs.Acknowledged, "ABORTED_INPUTS=" + inputs.Aborted, "UNCERTAIN_INPUTS=" + inputs.Uncertain,
@@ -226,12 +226,12 @@ func (f *drillFlags) use(ctx context.Context, o *drive.Options, dir string) (don
 	}
 	switch {
 	case f.while != "":
-		o.Operation = &drive.Operation{Name: "--while", Timeout: f.timeout, Restarts: f.restarts,
+		o.Operation = &runner.Operation{Name: "--while", Timeout: f.timeout, Restarts: f.restarts,
 			Run: func(ctx context.Context, _ func(context.Context)) (string, error) {
 				return "exit code 0", operator.Run(ctx, process.interrupt, f.while)
 			}}
 	case f.rolls:
-		o.Operation = &drive.Operation{Name: "rolling restart", Timeout: f.timeout,
+		o.Operation = &runner.Operation{Name: "rolling restart", Timeout: f.timeout,
 			Run: func(ctx context.Context, settle func(context.Context)) (string, error) {
 				n, err := operator.Roll(ctx, settle)
 				result := text.Plural(n, "broker") + " restarted"

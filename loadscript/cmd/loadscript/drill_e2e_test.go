@@ -14,8 +14,8 @@ import (
 
 	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/testsupport/launch"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

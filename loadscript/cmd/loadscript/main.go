@@ -11,7 +11,7 @@ import (
 	"os"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/sandbox"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 )
 
 func main() {

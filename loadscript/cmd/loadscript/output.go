@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/live"
+	"github.com/streambus/streambus/loadscript/internal/output/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // liveOptions configure the export of live metrics.

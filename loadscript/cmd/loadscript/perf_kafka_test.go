@@ -21,8 +21,8 @@ import (
 
 	"github.com/streambus/streambus/internal/child"
 	"github.com/streambus/streambus/internal/stats"
+	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

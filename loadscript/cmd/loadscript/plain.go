@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/prepare/setup"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/kclient"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
+	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -95,7 +95,7 @@ func (f *scriptFlags) sampleTopic(ctx context.Context, topic string, notes io.Wr
 	if config.Security, err = f.security(config.Brokers); err != nil {
 		return s, err
 	}
-	s, err = setup.SampleTopic(ctx, config, cmp.Or(f.clusterLimit, drive.DefaultPrepare), topic)
+	s, err = setup.SampleTopic(ctx, config, cmp.Or(f.clusterLimit, runner.DefaultPrepare), topic)
 	if wrong, ok := errors.AsType[*client.AdvertisedError](config.Diagnose(ctx, err)); ok {
 		err = fmt.Errorf("%w: %w", kclient.ErrUnreachable, wrong)
 	}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/wire/client"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // exit carries an exit code through cobra. If msg is empty, the error has already been printed.

@@ -15,13 +15,13 @@ import (
 	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/shape"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/live"
+	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/output/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -54,7 +54,7 @@ type runOptions struct {
 
 	RegistryFlags   registryFlags
 	RegisterSchemas bool
-	// The remaining fields are as in drive.Options.
+	// The remaining fields are as in runner.Options.
 	SkipTopicCheck     bool
 	AllowCapturedTopic bool
 	Unreachable        error
@@ -91,7 +91,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		return nil, plan.ExitConfig
 	}
 	progress := report.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
-	options := drive.Options{
+	options := runner.Options{
 		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare, SkipTopicCheck: opts.SkipTopicCheck,
 		Segment: opts.Segment, RunID: opts.RunID, Unreachable: opts.Unreachable, AllowCapturedTopic: opts.AllowCapturedTopic,
 		Cluster: report.Cluster{Shared: len(opts.Brokers) == 0 || local(opts.Brokers)},
@@ -162,7 +162,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		defer close(noted)
 		progress.Note("stopped by a signal: ending the load, verifying sent records and writing the report; a second signal exits immediately")
 	})
-	res := drive.Run(ctx, p.WithRunSeed(opts.runSeed()), options)
+	res := runner.Run(ctx, p.WithRunSeed(opts.runSeed()), options)
 	if !stopNote() {
 		<-noted // let the note finish before anything else is printed
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/units"
+	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // commonSettings work with every script, even if it does not declare them.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
 	"github.com/streambus/streambus/wire/client"
 )
 

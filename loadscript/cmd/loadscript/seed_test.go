@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/prepare/mock"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
 )
 
 const selftestLong = `Tests loadscript against an in-process broker with injected faults: it loses an acknowledged record, duplicates one,
@@ -227,8 +227,8 @@ func unfired(r *selftestResult) string {
 
 // selftestOptions point a run at a mock broker, over loopback or an in-memory network. The generator's validity checks
 // are disabled, so machine load does not matter.
-func selftestOptions(b *mock.Broker, network *mock.Network) drive.Options {
-	opts := drive.Options{Brokers: b.ListenAddrs(), RunID: selftestRun, LagFloor: time.Hour, CPUFraction: 1000, LateLimit: time.Minute}
+func selftestOptions(b *mock.Broker, network *mock.Network) runner.Options {
+	opts := runner.Options{Brokers: b.ListenAddrs(), RunID: selftestRun, LagFloor: time.Hour, CPUFraction: 1000, LateLimit: time.Minute}
 	if network != nil {
 		opts.Dial, opts.Virtual = network.DialContext, true
 	}
@@ -237,7 +237,7 @@ func selftestOptions(b *mock.Broker, network *mock.Network) drive.Options {
 
 // drivePlan runs a plan against a mock broker.
 func drivePlan(ctx context.Context, p *plan.Plan, b *mock.Broker, network *mock.Network) (report.Scenario, error) {
-	res := drive.Run(ctx, p, selftestOptions(b, network))
+	res := runner.Run(ctx, p, selftestOptions(b, network))
 	switch {
 	case ctx.Err() != nil:
 		return report.Scenario{}, errors.New("stopped by a signal")

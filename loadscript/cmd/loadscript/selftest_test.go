@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/prepare/mock"
+	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

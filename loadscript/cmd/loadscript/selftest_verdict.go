@@ -13,12 +13,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/prepare/mock"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
 )
 
 // verdictCase is a run in which a wrong verdict is easy to give.
@@ -109,14 +109,14 @@ func (c verdictCase) results(ctx context.Context, network *mock.Network) (*repor
 	sc := &p.Scenarios[0]
 	sc.Drain, sc.Stages[0].From, sc.Stages[0].To = time.Minute, 100, 100
 	if c.segments == 0 {
-		return drive.Run(ctx, p, opts), nil
+		return runner.Run(ctx, p, opts), nil
 	}
 	written := make([]bytes.Buffer, c.segments)
 	var wg sync.WaitGroup
 	for i := range written {
 		opts := opts
 		opts.Segment = workload.Segment{Index: i + 1, Of: c.segments, Lead: selftestLead, Partial: &written[i]}
-		wg.Go(func() { drive.Run(ctx, p, opts) })
+		wg.Go(func() { runner.Run(ctx, p, opts) })
 	}
 	wg.Wait()
 	partials := make([]*distributed.Partial, c.segments)

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // duplicateWindow is the interval within which a second signal counts as a duplicate of the first. timeout(1) sends

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
+	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/sandbox"
 	"github.com/streambus/streambus/loadscript/internal/records/datafile"
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
+	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 	"github.com/streambus/streambus/wire/client"
 )
 

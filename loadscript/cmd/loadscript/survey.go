@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -22,7 +22,7 @@ const surveyTimeout = 5 * time.Second
 func survey(ctx context.Context, w io.Writer, l *loaded, security client.Security) error {
 	limited, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	notes, err := drive.Survey(limited, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyTimeout})
+	notes, err := runner.Survey(limited, l.plan, runner.Options{Brokers: l.brokers, Security: security, Prepare: surveyTimeout})
 	at := strings.Join(l.brokers, ",")
 	switch {
 	case err != nil:

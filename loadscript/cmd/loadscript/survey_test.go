@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/prepare/mock"
 )
 
 // plan --brokers says what of the plan is in use, and run --only-new-topics refuses it as bad configuration.

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/sweep"
+	"github.com/streambus/streambus/loadscript/internal/output/sweep"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/threshold"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/units"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/script/threshold"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 const sweepLong = `Runs a script at several rates, and draws p50 and p99 latency against throughput. Each variant is a line, and gets its

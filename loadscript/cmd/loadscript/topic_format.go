@@ -7,11 +7,11 @@ import (
 	"io"
 	"strings"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/prepare/setup"
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 // formatChooser decides the keys and values of a run without a script. One unreadable record can stop a topic's

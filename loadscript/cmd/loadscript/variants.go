@@ -18,13 +18,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/internal/tempdir"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/sweep"
+	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/output/sweep"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/script"
-	"github.com/streambus/streambus/loadscript/internal/prepare/cluster"
-	"github.com/streambus/streambus/loadscript/internal/run/drive"
-	"github.com/streambus/streambus/loadscript/internal/run/kclient"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/runner"
+	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -245,7 +245,7 @@ func identify(ctx context.Context, p *plan.Plan, opts runOptions) (any, error) {
 		for _, t := range p.Scenarios[0].Topics() {
 			topics = append(topics, t.Name)
 		}
-		id, err := drive.Identify(ctx, drive.Options{Brokers: opts.Brokers, Security: s, Prepare: opts.Prepare}, topics...)
+		id, err := runner.Identify(ctx, runner.Options{Brokers: opts.Brokers, Security: s, Prepare: opts.Prepare}, topics...)
 		if ctx.Err() != nil {
 			return nil, &exit{code: plan.ExitSignal, msg: context.Cause(ctx).Error()}
 		} else if err != nil {

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // causes lists the possible bottlenecks. The first with evidence is reported, so each precedes those that it can mimic:

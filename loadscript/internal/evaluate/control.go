@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // noticeDelay is how long after its start the run may notice an incident.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // judgeCorrectnessOnly turns the failures that a slow machine can cause into warnings, and fails any rejected record.

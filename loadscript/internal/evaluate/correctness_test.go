@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 func TestCorrectnessOnly(t *testing.T) {

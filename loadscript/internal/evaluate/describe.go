@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Describe returns a scenario's report with the fields that are known before the first record. topics may be nil.

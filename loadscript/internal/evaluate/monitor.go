@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/humanize"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Monitor consumes each sample as it is taken and keeps only what the verdict needs, in bounded memory. One goroutine

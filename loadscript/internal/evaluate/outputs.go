@@ -7,9 +7,9 @@ import (
 
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/reply"
+	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // hookCheck names the check of the verify hook.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // unsentFlows reports the steps and other produce flows that sent no record. A planned one invalidates a run whose verdict

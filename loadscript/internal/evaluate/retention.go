@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // overtakenTopics returns the topics in which retention deleted records before the run had checked them.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // sumShareGroups adds up the verdicts of the share groups with the given name, or of all if it is empty.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // point is a metric's value over the interval of the given width that ends at at.

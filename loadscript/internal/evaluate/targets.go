@@ -1,6 +1,6 @@
 package evaluate
 
-import "github.com/streambus/streambus/loadscript/internal/evaluate/report"
+import "github.com/streambus/streambus/loadscript/internal/report"
 
 // targets evaluates the scenario's targets. They are apart from its thresholds, so that neither the exit code nor the
 // diagnosis depends on them.

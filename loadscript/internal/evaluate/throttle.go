@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // quota describes the throttling of the producers or of the consumers.

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/measure"
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // submetricTotals returns the totals of each topic and group that has a submetric.

@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
 	"github.com/streambus/streambus/loadscript/internal/measure"
-	"github.com/streambus/streambus/loadscript/internal/measure/reply"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // A topic's rate counts by acknowledgement time, like the overall rate.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // warnings returns what the verdict must state besides its failures. The checks and the validity of r must be set.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
 
 // Boundary divides a sample's counts at the end of a stage or of the warm-up. Dividing them in proportion to time would

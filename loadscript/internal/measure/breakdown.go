@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
 
 // Cell is what a partition or a broker did in an interval. It holds sums rather than histograms, which would not fit

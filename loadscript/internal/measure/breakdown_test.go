@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // sampled returns the breakdown of a topic on three brokers. Each partition gets a record per second, and hot gets ten.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // brokerSampler measures the broker processes once a second: local ones through procfs, and StreamBus brokers on any

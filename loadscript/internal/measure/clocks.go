@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/run/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 )
 
 // Clocks holds a scenario's two views of one monotonic clock.

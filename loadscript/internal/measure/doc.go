@@ -6,6 +6,6 @@
 //	        --> Partition --> Breakdown (over time)                |
 //	        --> Timeline (events)                    Clients, and the CPU, memory and I/O of the processes
 //
-// It has no Kafka client and passes no verdict: package drive supplies the observations, and package evaluate consumes
+// It has no Kafka client and passes no verdict: package runner supplies the observations, and package evaluate consumes
 // the samples.
 package measure

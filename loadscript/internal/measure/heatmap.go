@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // The heatmap has eight logarithmic rows per decade, from 10 µs to beyond the highest latency, and one row below 10 µs.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
+	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/tools/testenv"
 )
 

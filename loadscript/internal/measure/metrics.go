@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
 
 // LateTolerance is how late a record may be sent without counting as late. It equals the Go scheduler's time slice.

@@ -3,8 +3,8 @@ package measure
 import (
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Sample is what a scenario measured in one second. Its histograms are valid only until the next sample is taken.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
 
 // fakeClients has one consume flow.

@@ -3,8 +3,8 @@ package measure
 import (
 	"errors"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // MetricsState is the content of Metrics in a form that can be serialized and summed.

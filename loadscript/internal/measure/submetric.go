@@ -3,7 +3,7 @@ package measure
 import (
 	"slices"
 
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
+	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 

@@ -3,7 +3,7 @@ package measure
 import (
 	"maps"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // MaxRows limits the rows kept in memory and in the results to an hour of seconds. A longer run merges adjacent rows

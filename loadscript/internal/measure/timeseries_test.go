@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // However long the run, at most MaxRows rows are kept, counts add up, and no peak is lost.

@@ -3,7 +3,7 @@ package measure
 import (
 	"sync"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Wire counts the batches and the bytes that a scenario's clients exchange with the brokers. The zero value is ready to

@@ -16,7 +16,7 @@ const (
 	ExecutorFindMaxRate = "find_max_rate"
 )
 
-// executorKind defines a kind of executor. Package script has its arguments. Package drive runs it as a closed model or
+// executorKind defines a kind of executor. Package script has its arguments. Package runner runs it as a closed model or
 // as a search, limited by the Executor's fields that are set.
 type executorKind struct {
 	searches bool // it tries rates in an open model; otherwise it is a closed model

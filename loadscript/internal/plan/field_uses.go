@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/shape"
-	"github.com/streambus/streambus/loadscript/internal/plan/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
 )
 
 // FieldUse is a place where a script reads a field of the values in a topic.

@@ -2,7 +2,7 @@
 // run starts, and the engine only reads it. It does no scheduling (see pace) and no I/O, and does not depend on
 // Starlark. `loadscript plan --json` prints it.
 //
-//	script (Starlark) --> Plan --> drive (engine) --> report
+//	script (Starlark) --> Plan --> runner --> report
 //
 // Invariants:
 //

@@ -4,13 +4,13 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
-	"github.com/streambus/streambus/loadscript/internal/measure/hist"
-	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // schemaVersion changes when an older Merge could not read the format.

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
-	"github.com/streambus/streambus/loadscript/internal/measure/ledger"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // result joins the segments' final lines and evaluates the scenario.

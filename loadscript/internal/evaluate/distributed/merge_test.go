@@ -14,8 +14,8 @@ import (
 
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // A segment's rows end near full seconds, except the last, which must not dilute the second before it.

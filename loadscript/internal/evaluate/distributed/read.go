@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/run/workload"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
 
 // Partial is one segment's partial results, open for reading.

@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Bisection searches for the highest passing rate. It doubles the rate until one fails (or halves it until one passes),

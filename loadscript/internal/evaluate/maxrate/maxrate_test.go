@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // The search finds any limit within its tolerance, in a logarithmic number of trials.

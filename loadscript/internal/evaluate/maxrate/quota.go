@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // A quota allows a burst of about one window of its rate, and each run spends one. A throttled run has exceeded the

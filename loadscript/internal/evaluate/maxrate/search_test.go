@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // search runs a search to its end. trial gets the number of the trial, from 0.

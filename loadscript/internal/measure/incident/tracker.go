@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // State is the cluster as one poll found it. Times are on the load clock.

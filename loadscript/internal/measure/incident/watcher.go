@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate/report"
-	"github.com/streambus/streambus/loadscript/internal/run/kclient"
-	"github.com/streambus/streambus/loadscript/internal/run/pace"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 const (

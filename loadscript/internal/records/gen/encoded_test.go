@@ -25,7 +25,7 @@ func TestMismatchRepeatsLastValidValue(t *testing.T) {
 }
 
 func BenchmarkEncoded(b *testing.B) {
-	set, err := os.ReadFile("../../plan/script/testdata/design/lib/shop.desc")
+	set, err := os.ReadFile("../../script/testdata/design/lib/shop.desc")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -42,7 +42,7 @@ var leaves = []plan.Value{
 func TestEveryKindCompiles(t *testing.T) {
 	for _, kind := range plan.ValueKinds(0) {
 		if kind == plan.ValueCaptured {
-			continue // it needs a capture, and package drive tests it with one
+			continue // it needs a capture, and package runner tests it with one
 		}
 		v := plan.Value{Kind: kind, Size: 8, List: []plan.Value{{Kind: "seq"}}, Pool: [][]byte{{'1'}},
 			Schema: &plan.Schema{Kind: "avro", Text: `"long"`}, Key: &plan.Key{Kind: "uniform", N: 9}}

@@ -1,0 +1,472 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/records/stamps"
+)
+
+// consumeFlow is one consume flow: the members of a group, or one direct reader.
+type consumeFlow struct {
+	run       *execution
+	plan      *plan.Consume
+	group     string // the group's name on the cluster, which may differ from the script's
+	topic     *topicState
+	reader    *ledger.Reader
+	recorders []*hist.Recorder // shared by the members
+	from      []int64          // start offset of each partition
+	unprobed  bool             // no probe record confirms that the members have their positions
+	limiter   *limiter         // nil if the flow has no rate limit
+	work      context.Context  // parent context of the members
+	cancel    context.CancelFunc
+	delivered atomic.Int64
+	bytes     atomic.Int64 // value bytes delivered
+	started   atomic.Bool  // preparation has finished
+	catchUp   catchUp
+	inspector *inspector                            // nil unless the flow checks content or measures by timestamp
+	process   *pipeline                             // nil if the flow only consumes
+	share     *ledger.ShareGroup                    // nil unless the flow is a share group
+	leaders   atomic.Pointer[kadm.PartitionDetails] // a share group's partitions, as last polled
+
+	membership sync.Mutex
+	members    []*member // guarded by membership
+	joined     int       // guarded by membership; members started so far
+
+	assignment assignment
+}
+
+// assignment tracks which partitions a flow's members own, which of them have delivered records, and the rebalances.
+type assignment struct {
+	mu           sync.Mutex
+	owners       map[int32]int // partition -> number of owners; mu guards this and all fields below
+	held         map[int]int   // member -> number of partitions
+	probed       map[int32]bool
+	seen         map[int32]bool // partitions that have delivered any record
+	running      bool
+	stable       bool // in a distributed run, the group has reached its final assignment
+	earlyRevoke  bool // a rebalance that began before the load is in progress
+	rebalances   []evaluate.Rebalance
+	endRebalance func(detail string) // ends the event of the rebalance in progress; nil if there is none
+	revoked      int                 // partitions revoked in that rebalance
+	lastErr      error
+}
+
+func (f *consumeFlow) name() string { return workload.ConsumerName(f.plan) }
+
+// openConsumers starts the members of all consume flows. They begin to fetch at once. probed holds the topics that
+// get a probe record in every partition.
+func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool) error {
+	s.fixtures.Groups.DescribeAll(ctx, s.plan)
+	for i := range s.plan.Consume {
+		flow := &s.plan.Consume[i]
+		state := s.topics[flow.Topic.Name]
+		f := &consumeFlow{
+			run: s.execution, plan: flow, topic: state, unprobed: flow.Late || !probed[flow.Topic.Name],
+			assignment: assignment{owners: map[int32]int{}, held: map[int]int{}, probed: map[int32]bool{}, seen: map[int32]bool{}},
+		}
+		if flow.Isolation == "read_committed" {
+			f.reader = state.ledger.CommittedReader(f.name())
+		} else {
+			f.reader = state.ledger.Reader(f.name())
+		}
+		if flow.Rate > 0 {
+			f.limiter = &limiter{every: float64(time.Second) / flow.Rate}
+		}
+		s.consumers = append(s.consumers, f)
+		members := 1
+		if !s.opts.Segment.Owns(i) {
+			members = 0 // a direct reader runs in one segment only
+		}
+		if flow.Share != nil {
+			members = flow.Members
+			if err := s.openShareGroup(ctx, f); err != nil {
+				return err
+			}
+		} else if flow.Group != "" {
+			members = s.opts.Segment.Count(max(flow.Members, 1))
+			f.group = s.fixtures.Groups.Prepare(ctx, flow.Group, flow.Topic.Name, state.partitions, state.created)
+		}
+		var err error
+		fresh := flow.Group == "" || s.fixtures.Groups.IsNew(f.group)
+		if f.from, err = f.startOffsets(ctx, fresh); err != nil {
+			return fmt.Errorf("%w: looking up the start offsets of %s in %s: %w", kclient.ErrUnreachable, f.name(), flow.Topic.Name, err)
+		}
+		f.measureBacklog()
+		if f.inspector, err = newInspector(f); err != nil {
+			return err
+		}
+		if flow.Process != nil {
+			var err error
+			if f.process, err = newPipeline(f, s.topics[flow.Process.To.Name]); err != nil {
+				return err
+			}
+		}
+		f.work, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		topic, group := s.metrics.Submetric(flow.Topic.Name, ""), s.metrics.Submetric("", flow.Group)
+		for range 2 * runtime.GOMAXPROCS(0) {
+			f.recorders = append(f.recorders, s.metrics.Recorder(s.metrics.E2E, topic.E2E, group.E2E))
+		}
+		f.membership.Lock()
+		for range members {
+			if err := f.join(); err != nil {
+				f.membership.Unlock()
+				return err
+			}
+		}
+		f.membership.Unlock()
+		ctx.Progress(i+1, len(s.plan.Consume), "consume flows are open")
+	}
+	return nil
+}
+
+func (m *member) clientOpts() []kgo.Opt {
+	f := m.flow
+	start := kgo.NewOffset().AtStart()
+	if f.plan.Start == "latest" {
+		start = kgo.NewOffset().AtEnd()
+	}
+	isolation := kgo.ReadUncommitted()
+	if f.plan.Isolation == "read_committed" {
+		isolation = kgo.ReadCommitted()
+	}
+	opts := append(f.run.links.clientOpts(fmt.Sprintf("consume-%d", m.number), "consume", f.plan.Topic.Name, f.plan.Group),
+		kgo.WithHooks(throttleHook{&f.run.metrics.ConsumeThrottle}, fetchBytesHook{&f.run.metrics.Wire}),
+		kgo.KeepRetryableFetchErrors(), // some need handling: see noteError
+		kgo.FetchIsolationLevel(isolation),
+		kgo.KeepControlRecords(), // markers occupy offsets, so every transaction would otherwise leave a gap
+	)
+	opts = append(append(opts, fetchOpts(f.plan.Fetch)...), clientID(f.plan.ClientID)...)
+	if f.plan.Group == "" {
+		partitions := map[int32]kgo.Offset{}
+		for p := range f.topic.partitions {
+			partitions[p] = f.startOffset(p, start)
+			f.assignment.owners[p] = 1
+		}
+		return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.topic.plan.Name: partitions}))
+	}
+	opts = append(opts,
+		kgo.ConsumerGroup(f.group),
+		kgo.ConsumeTopics(f.topic.plan.Name),
+		kgo.ConsumeResetOffset(start),
+		kgo.DisableAutoCommit(), // members commit consumed offsets on the plan's schedule
+		kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) { m.assigned(f.known(got)) }),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.revoked(f.known(gone)) }),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.lost(f.known(gone)) }),
+	)
+	if f.startsAtFrom() {
+		opts = append(opts, kgo.AdjustFetchOffsetsFn(f.adjustOffsets))
+	}
+	if f.plan.Protocol == "consumer" {
+		opts = append(opts, kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer()))
+	}
+	return opts
+}
+
+// startsAtFrom reports whether "latest" must mean the log end during preparation. Without a probe, a member may look
+// the end up only after the load has begun, and would skip records.
+func (f *consumeFlow) startsAtFrom() bool { return f.unprobed && f.plan.Start == "latest" }
+
+// startOffset returns where a member starts in a partition without a committed offset.
+func (f *consumeFlow) startOffset(partition int32, reset kgo.Offset) kgo.Offset {
+	if f.startsAtFrom() && partition < f.topic.partitions && f.topic.base.Load() == 0 {
+		return kgo.NewOffset().At(f.from[partition])
+	}
+	return reset
+}
+
+func (f *consumeFlow) adjustOffsets(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	own := offsets[f.topic.plan.Name]
+	for p, o := range own {
+		if o.EpochOffset().Offset < 0 {
+			own[p] = f.startOffset(p, o)
+		}
+	}
+	return offsets, nil
+}
+
+// known filters out partitions that were added during the run. The group assigns them, but the run writes nothing to
+// them.
+func (f *consumeFlow) known(assigned map[string][]int32) map[string][]int32 {
+	var list []int32
+	for _, p := range assigned[f.topic.plan.Name] {
+		if p < f.topic.partitions {
+			list = append(list, p)
+		} else {
+			f.topic.grown.Store(true)
+		}
+	}
+	return map[string][]int32{f.topic.plan.Name: list}
+}
+
+// ready reports three conditions. assigned: every partition has exactly one owner and every member that can own one
+// does, so no late join causes a rebalance under load. probed: every partition has delivered a probe. alive: every
+// partition has delivered some record.
+func (f *consumeFlow) ready() (assigned, probed, alive bool) {
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	partitions := int(f.topic.partitions)
+	holders, parts := 0, 0
+	for _, n := range f.assignment.held {
+		if n > 0 {
+			holders, parts = holders+1, parts+n
+		}
+	}
+	if f.run.opts.Segment.Distributed() { // other segments own the remaining partitions
+		probed, alive = true, true
+		for p := range f.assignment.owners {
+			probed, alive = probed && f.assignment.probed[p], alive && f.assignment.seen[p]
+		}
+		return f.assignment.stable, probed, alive
+	}
+	all := len(f.assignment.owners) >= partitions
+	if f.plan.Group != "" {
+		all = all && parts == partitions && holders >= min(max(f.plan.Members, 1), partitions)
+	}
+	return all, len(f.assignment.probed) >= partitions, len(f.assignment.seen) >= partitions
+}
+
+// deliver accounts for a record delivered at nowNs. base is the offset base of the topic's incarnation.
+func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Recorder) stamps.Stamp {
+	stamp, first := read(f.reader, r, base)
+	if !f.started.Load() {
+		f.assignment.mu.Lock()
+		f.assignment.seen[r.Partition] = true
+		f.assignment.mu.Unlock()
+	}
+	if stamp.RunID == f.run.probeID {
+		f.assignment.mu.Lock()
+		f.assignment.probed[r.Partition] = true
+		f.assignment.mu.Unlock()
+		return stamp
+	}
+	if zero := f.run.clocks.ZeroNs.Load(); zero != 0 {
+		f.run.sampler.Advance(time.Duration(nowNs - zero))
+	}
+	if first || !f.repeats(r, stamp) {
+		f.delivered.Add(1)
+		f.bytes.Add(int64(len(r.Value)))
+	}
+	if f.inspector != nil {
+		f.inspector.inspect(r, r.Offset+base, stamp, nowNs, e2e)
+	}
+	if first && f.limiter == nil && !f.catchingUp() { // otherwise the latency says nothing about the cluster
+		latency := time.Duration(nowNs - stamp.IntendedNs)
+		e2e.Record(f.run.schedule.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), latency)
+		f.topic.counters[r.Partition].Delivered(latency)
+	}
+	return stamp
+}
+
+// repeats reports whether a record that was not new to the ledger is a further copy of one of the run's records. Those
+// count in neither the rate nor the total, or an outage would raise the rate. In a share group they are part of the work.
+func (f *consumeFlow) repeats(r *kgo.Record, stamp stamps.Stamp) bool {
+	if f.share != nil || stamp.RunID != f.run.runID {
+		return false
+	}
+	_, condition := stamps.Decode(r.Key, r.Value, kclient.StampHeader(r))
+	return condition == stamps.Intact
+}
+
+// read passes a record to the ledger.
+func read(reader *ledger.Reader, r *kgo.Record, base int64) (stamps.Stamp, bool) {
+	return reader.Read(r.Partition, r.Offset+base, r.Key, r.Value, kclient.StampHeader(r))
+}
+
+// noteErrors records the errors of a poll and reports whether the topic was re-created.
+func (f *consumeFlow) noteErrors(fetches kgo.Fetches) (recreated bool) {
+	fetches.EachError(func(_ string, p int32, err error) {
+		recreated = recreated || isRecreated(err)
+		f.noteError(p, err)
+	})
+	return recreated
+}
+
+// noteError records a fetch error. A CRC mismatch is corruption. Most retriable errors are ignored, because the client
+// retries.
+func (f *consumeFlow) noteError(partition int32, err error) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) ||
+		kerr.IsRetriable(err) && !isRecreated(err) && !isStorageError(err) {
+		return
+	}
+	if isCorruptBatch(err) && partition >= 0 && partition < f.topic.partitions {
+		f.reader.Unreadable(partition, err.Error())
+	}
+	f.assignment.mu.Lock()
+	f.assignment.lastErr = err
+	f.assignment.mu.Unlock()
+	f.run.countError(err)
+}
+
+// isCorruptBatch reports whether the client failed to decode a batch. franz-go exports no error value for this.
+func isCorruptBatch(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "encoded crc") || strings.Contains(text, "too short to allow for a crc")
+}
+
+// isStorageError reports whether a broker cannot read its log because of a disk failure or corruption. Another replica
+// may take over.
+func isStorageError(err error) bool {
+	return errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.CorruptMessage)
+}
+
+// stop closes the members. It is idempotent.
+func (f *consumeFlow) stop() {
+	if f.cancel == nil {
+		return
+	}
+	f.assignment.mu.Lock()
+	ran := f.assignment.running
+	f.assignment.running = false
+	f.assignment.mu.Unlock()
+	f.cancel() // prevents further joins
+	f.membership.Lock()
+	defer f.membership.Unlock()
+	leaveAll(f.members)
+	f.members = nil
+	if ran && f.share == nil {
+		f.checkCommits(context.Background())
+	}
+}
+
+// behind returns the number of acknowledged records that the flow must still consume before the run can end. The run
+// does not wait for a rate-limited flow.
+func (f *consumeFlow) behind() int64 {
+	if f.limiter != nil {
+		return 0
+	}
+	if f.share != nil {
+		return f.share.Behind()
+	}
+	if f.run.schedule.ConsumeOnly() {
+		return f.backlog()
+	}
+	if f.run.opts.Segment.Distributed() {
+		return f.segmentBacklog()
+	}
+	if f.process != nil {
+		return f.reader.Behind() + f.process.uncommitted()
+	}
+	return f.reader.Behind()
+}
+
+// segmentBacklog returns how many offsets this segment's members have yet to read. It marks fully read partitions as
+// complete.
+func (f *consumeFlow) segmentBacklog() (n int64) {
+	before := f.committedOffsets()
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	for p := range f.assignment.owners {
+		rest := max(f.topic.ends.high[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
+		n += rest
+		if rest == 0 {
+			f.reader.Complete(p)
+		}
+	}
+	return n
+}
+
+// committedOffsets returns the offsets from which the members resumed. Members in other segments consumed the records
+// before them.
+func (f *consumeFlow) committedOffsets() map[int32]int64 {
+	f.membership.Lock()
+	defer f.membership.Unlock()
+	at := map[int32]int64{}
+	for _, m := range f.members {
+		if f.plan.Group == "" {
+			break
+		}
+		for p, o := range m.client.CommittedOffsets()[f.topic.plan.Name] {
+			at[p] = max(at[p], o.Offset+f.topic.base.Load())
+		}
+	}
+	return at
+}
+
+// checkStable asks the coordinator whether the members of all segments have joined and own their final partitions,
+// which a segment cannot tell from its own members. It returns the group's member count and state, for messages.
+func (f *consumeFlow) checkStable(ctx context.Context) (members int, state string) {
+	stable := f.group == ""
+	if !stable {
+		group, err := kclient.DescribeGroup(ctx, f.run.conn, f.group, f.topic.plan.Name)
+		if err != nil {
+			if kclient.IsDenied(err) {
+				f.noteError(-1, err)
+			}
+			return 0, ""
+		}
+		members, state = len(group.Assignment), group.State
+		stable = state == "Stable" && members >= f.groupSize() &&
+			group.Balanced(f.topic.partitions, max(f.plan.Members, 1)) && f.hasAssignment(group)
+	}
+	f.assignment.mu.Lock()
+	f.assignment.stable = stable
+	f.assignment.mu.Unlock()
+	return members, state
+}
+
+// groupSize returns the initial member count of the flow's group, over all its flows and all segments.
+func (f *consumeFlow) groupSize() (n int) {
+	for i := range f.run.plan.Consume {
+		if other := &f.run.plan.Consume[i]; other.Group == f.plan.Group {
+			n += max(other.Members, 1)
+		}
+	}
+	return n
+}
+
+// hasAssignment reports whether this segment's members have received exactly what the coordinator assigned to them.
+func (f *consumeFlow) hasAssignment(group kclient.Group) bool {
+	var want []int32
+	f.membership.Lock()
+	for _, m := range f.members {
+		id, _ := m.client.GroupMetadata()
+		assigned, joined := group.Assignment[id]
+		if !joined {
+			f.membership.Unlock()
+			return false
+		}
+		want = append(want, assigned...)
+	}
+	f.membership.Unlock()
+	want = slices.DeleteFunc(want, func(p int32) bool { return p >= f.topic.partitions })
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	return len(want) == len(f.assignment.owners) && !slices.ContainsFunc(want, func(p int32) bool { return f.assignment.owners[p] != 1 })
+}
+
+// checkProtocol verifies that the group uses the protocol that the script asks for, because the client falls back
+// silently.
+func (f *consumeFlow) checkProtocol(ctx context.Context) error {
+	if f.plan.Group == "" || f.plan.Protocol != "consumer" {
+		return nil
+	}
+	described, err := f.run.admin.DescribeConsumerGroups(ctx, f.group)
+	if err == nil {
+		err = described[f.group].Err
+	}
+	if err != nil {
+		return fmt.Errorf(`%w: the cluster runs %s with the classic protocol, not KIP-848 (%w): use a cluster that supports KIP-848, or set protocol = "classic"`,
+			kclient.ErrUnreachable, f.name(), err)
+	}
+	return nil
+}

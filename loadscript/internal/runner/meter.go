@@ -1,0 +1,116 @@
+package runner
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// meter connects a running scenario to measurement and evaluation. It gives the sampler the clients' state, and passes
+// each sample to the partial results, the monitor, the checkpoints and the live display.
+type meter struct {
+	run        *execution
+	consumers  *consumers // grows while the scenario is prepared
+	watched    watchedGroups
+	violations *violationWatcher
+	sampler    *measure.Sampler
+	monitor    *evaluate.Monitor
+	complete   func(*measure.Sample) // adds what the sampler does not know
+	write      func(measure.Sample)
+	show       func(phase string)
+	checkpoint func(final bool)
+
+	phase  atomic.Value             // string
+	steady *evaluate.SteadyDetector // set during a warm-up that ends when a metric is steady
+}
+
+func newMeter(s *scenario) *meter {
+	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction}
+	m := &meter{
+		run: s.execution, consumers: &s.consumers, watched: s.watched, violations: newViolationWatcher(s),
+		monitor:    evaluate.NewMonitor(s.schedule, s.timeline, limits),
+		write:      func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.metrics) },
+		show:       func(phase string) { s.opts.Progress(s.snapshot(phase)) },
+		checkpoint: s.checkpoint,
+	}
+	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
+	m.complete = func(sample *measure.Sample) {
+		s.checkDisk(&sample.Second)
+		s.updateLeaders()
+		s.watched.sample(&sample.Second, s.topics)
+		s.metrics.SamplePartitions(sample.Second)
+		if s.replies != nil {
+			s.replies.sample(&sample.Second)
+			m.monitor.CheckReplies(s.collectApplication)
+		}
+	}
+	m.phase.Store("running")
+	return m
+}
+
+// updateLeaders copies the partitions' leaders from the latest metadata to their counters.
+func (s *scenario) updateLeaders() {
+	for p, replicas := range s.incidents.watcher.Partitions() {
+		if t := s.topics[p.Topic]; t != nil && p.Index >= 0 && p.Index < t.partitions && replicas.Leader >= 0 {
+			t.counters[p.Index].Leader = replicas.Leader
+		}
+	}
+}
+
+// start begins sampling, and the polling that the samples depend on. stop takes a final sample.
+func (m *meter) start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	if len(*m.consumers) > 0 {
+		wg.Go(func() { m.consumers.pollEndOffsets(ctx, m.run.admin) })
+	}
+	if len(*m.consumers) > 0 && len(m.run.plan.Verify) > 0 && !m.run.schedule.ConsumeOnly() {
+		wg.Go(func() { m.violations.watch(ctx) })
+	}
+	if m.run.metrics.Process != nil {
+		wg.Go(func() { m.consumers.resolveInDoubt(ctx) })
+	}
+	for _, w := range m.watched {
+		wg.Go(func() { w.follow(ctx) })
+	}
+	stopSampler := m.sampler.Start(ctx, m.emit)
+	return func() {
+		cancel()
+		stopSampler()
+		wg.Wait()
+	}
+}
+
+func (m *meter) emit(sample measure.Sample, final bool) {
+	m.complete(&sample)
+	_, sample.Violations = m.violations.violations()
+	m.write(sample)
+	m.monitor.Observe(sample, m.phase.Load().(string))
+	if m.steady != nil {
+		m.steady.Observe(sample.Second)
+	}
+	m.checkpoint(final)
+	if !final {
+		m.show(m.phase.Load().(string))
+	}
+}
+
+// Consumed implements measure.Clients.
+func (m *meter) Consumed(include func(*plan.Consume) bool) (records, bytes, processed int64) {
+	for _, f := range *m.consumers {
+		if include(f.plan) {
+			records, bytes, processed = records+f.delivered.Load(), bytes+f.bytes.Load(), processed+f.process.total()
+		}
+	}
+	return records, bytes, processed
+}
+
+// InFlight implements measure.Clients.
+func (m *meter) InFlight() int64 { return m.run.inFlight.records.Load() }
+
+// Lags implements measure.Clients.
+func (m *meter) Lags() (map[string]int64, int64) { return m.consumers.lags() }

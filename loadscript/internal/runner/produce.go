@@ -1,0 +1,667 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/records/gen"
+	"github.com/streambus/streambus/loadscript/internal/records/stamps"
+)
+
+// shard is one goroutine's part of a produce flow: some of its clients and their stripe of the schedule. It implements
+// pace.Sink.
+type shard struct {
+	run         *execution
+	flow        *plan.Produce
+	topic       *topicState
+	index       int                // among the scenario's shards
+	number      int                // index of the flow in the plan
+	submetric   *measure.Submetric // of its topic
+	stripe      pace.Stripe        // of the schedule
+	concurrency int                // closed model: limit on records in flight
+	responses   *pace.Responses    // closed model: responses of the current run
+	replies     replyReaders       // nil unless its records are requests
+	clients     []*producer
+	turn        int
+	generators  *gen.Records
+	encodes     bool        // it encodes records, or reads them from a file
+	pool        sync.Pool   // of *record
+	closed      atomic.Bool // errors are final from now on
+
+	sent, probes atomic.Int64 // records passed to the clients
+
+	// byKey says that a record's key chooses its client. Such a shard is the only one of its flow, so it reads all rows in
+	// their order, and the rows of one key cannot overtake each other.
+	byKey bool
+	// shares is the shard's weight when a closed model divides its clients and records.
+	shares int
+	// replay is nil unless the records come from a capture.
+	replay *replayer
+	// lifecycle is nil unless the flow is the first step of a lifecycle. Its goroutine also drives the later steps.
+	lifecycle *lifecycleWorker
+	// keepBytes limits the buffers that return to the pool, unless it is 0. The rare large records of a file would
+	// otherwise enlarge them all in time.
+	keepBytes int
+	// stopLoad ends the current load of all shards.
+	stopLoad context.CancelFunc
+
+	delay, lag       *hist.Recorder // lag excludes delay caused by the in-flight limit
+	latency, service *hist.Recorder // used by the clients' callbacks
+}
+
+// producer is one client, with its own sequence numbers.
+type producer struct {
+	id          uint32
+	client      *kgo.Client
+	txn         *txnProducer     // nil without transactions
+	streams     []*ledger.Stream // by partition
+	partitioner *partitioner
+	delivery    *deliveryTimer // nil if the client applies the delivery timeout
+	failed      []bool         // by partition: the last record was rejected; used only in the client's promises
+
+	resend resendQueue
+}
+
+// record is a record in flight. It returns to the shard's pool when the client is done with it.
+type record struct {
+	kafka     kgo.Record
+	shard     *shard
+	stream    *ledger.Stream
+	seq       int64
+	intended  time.Duration
+	sent      time.Duration
+	responded time.Duration
+	slot      int
+	size      int64                 // its share of the bytes in flight
+	awaits    *measure.StallTracker // of its partition, while it waits for a response
+	responses *pace.Responses
+	entity    *pace.Entity // nil outside a lifecycle
+	txn       *txnProducer
+	from      *producer
+	requests  []*reply.Tracked // one for each of the shard's reply readers
+	base      int64            // offset base of the topic's incarnation
+	err       error            // in a transaction: the record's own produce error and offset
+	offset    int64
+	buf       []byte // stamp header, key, value, header values
+	ends      []int  // end of each header value in buf
+	headers   []kgo.RecordHeader
+	done      func(*kgo.Record, error) // bound once, to avoid an allocation per record
+}
+
+// openProducers builds the shards and clients of all produce flows.
+func (s *scenario) openProducers() error {
+	// A flag or a sweep can have scaled the load since the plan was checked.
+	if problem := s.schedule.Script.EntityLimit(); problem != "" {
+		return fmt.Errorf("%w: %s", setup.ErrMismatch, problem)
+	}
+	sharing := 0 // number of earlier flows that share the stages' rate
+	id := s.opts.Segment.FirstProducerID()
+	for f := range s.plan.Produce {
+		flow := &s.plan.Produce[f]
+		state := s.topics[flow.Topic.Name]
+		if flow.Pinned && flow.Partition >= int(state.partitions) {
+			return fmt.Errorf("%w: partition = %d, but topic %s has %s, numbered from 0",
+				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
+		}
+		n := max(s.opts.Segment.Count(flow.Producers), 1)
+		shards, shares, byKey := shardCount(s.schedule.Script, f, n), 1, flow.OrdersRows()
+		if flow.Step != nil {
+			shards = stepShards(s.schedule.Script, f, n)
+		} else if byKey || flow.Streams() {
+			shards, shares = 1, shards
+		}
+		if byKey {
+			s.noteSegmentedRows(flow)
+		}
+		first, of := 0, 1 // position among the flows that share the schedule
+		if s.plan.Interleaves(f) {
+			first, of = sharing, s.plan.Sharing()
+			sharing++
+		}
+		batch, err := s.batchLimit(flow)
+		if err != nil {
+			return err
+		}
+		part := s.metrics.Submetric(flow.Topic.Name, "")
+		for i := range shards {
+			worker, workers := s.opts.Segment.Worker(i, shards)
+			generators, err := gen.NewRecords(flow, s.plan.RecordSeed(), f, worker, workers)
+			if err != nil {
+				return err
+			}
+			sh := &shard{
+				run: s.execution, flow: flow, topic: state, generators: generators, encodes: flow.Encodes() || flow.Streams(),
+				byKey: byKey, shares: shares, replay: newReplayer(flow, generators),
+				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
+				delay: s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
+				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
+			}
+			if flow.Streams() {
+				sh.keepBytes = 2*int(flow.Value.MeanSize()) + 1024
+			}
+			sh.pool.New = func() any { return sh.newRecord() }
+			s.shards, state.shards = append(s.shards, sh), append(state.shards, sh)
+			if flow.Step != nil {
+				s.joinLifecycle(sh, worker, shards)
+			}
+			for c := i; c < n; c += shards {
+				p := &producer{id: id, failed: make([]bool, state.partitions), partitioner: newPartitioner(flow, batch, state.partitions, c, n)}
+				if err := sh.open(p, c, batch); err != nil {
+					return fmt.Errorf("producer of %s: %w", flow.Topic.Name, err)
+				}
+				for part := range state.partitions {
+					p.streams = append(p.streams, state.ledger.Stream(id, part))
+				}
+				id++
+				sh.clients = append(sh.clients, p)
+			}
+		}
+	}
+	for i, n := range divide(int64(s.schedule.Concurrency()), s.shards) {
+		s.shards[i].concurrency = int(n)
+	}
+	return nil
+}
+
+// divide returns each shard's part of n.
+func divide(n int64, shards []*shard) []int64 {
+	var owners []int
+	for i, sh := range shards {
+		owners = append(owners, slices.Repeat([]int{i}, sh.shares)...)
+	}
+	parts := make([]int64, len(shards))
+	for share, i := range owners {
+		parts[i] += workload.Split(n, share, len(owners))
+	}
+	return parts
+}
+
+// noteSegmentedRows warns that the segments of a distributed run do not order a flow's rows among each other.
+func (s *scenario) noteSegmentedRows(flow *plan.Produce) {
+	if s.opts.Segment.Of > 1 {
+		s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("the segments take the rows for %s in turn, so the rows of one key "+
+			"can arrive out of order: run without --segment to keep their order", flow.Topic.Name))
+	}
+}
+
+// open opens the client of the flow's nth producer. batch is the result of batchLimit.
+func (sh *shard) open(p *producer, n, batch int) (err error) {
+	compressor, err := newCompressor(sh.flow)
+	if err != nil {
+		return err
+	}
+	opts := append(sh.clientOpts(n), kgo.WithCompressor(batchMeter{compressor, &sh.run.metrics.Wire, &p.partitioner.sent}))
+	// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
+	timeout := cmp.Or(sh.flow.DeliveryTimeout, sh.run.deliveryTimeout()+sh.flow.Linger)
+	if sh.flow.SetsTimestamps() {
+		p.delivery = &deliveryTimer{timeout: timeout}
+	} else {
+		opts = append(opts, kgo.RecordDeliveryTimeout(timeout))
+	}
+	if batch > 0 {
+		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(batch)))
+	}
+	if sh.flow.Transaction != nil {
+		p.txn = newTxnProducer(sh, p)
+		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout+sh.flow.Transaction.MaxAge),
+			kgo.TransactionalID(cmp.Or(sh.flow.Transaction.ID, fmt.Sprintf("loadscript-%016x-%d", sh.run.runID, p.id))))
+		p.txn.reopen = func() (*kgo.Client, error) { return kgo.NewClient(opts...) }
+	}
+	p.client, err = kgo.NewClient(opts...)
+	return err
+}
+
+// clientOpts overrides every franz-go default that a plan can set, apart from those that open sets.
+func (sh *shard) clientOpts(n int) []kgo.Opt {
+	run, flow := sh.run, sh.flow
+	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(flow.Linger),
+		kgo.WithHooks(throttleHook{&run.metrics.ProduceThrottle}, produceBytesHook{&run.metrics.Wire}),
+		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
+		kgo.UnknownTopicRetries(-1),                          // like Kafka's producer, wait for a deleted topic until the delivery timeout
+	)
+	opts = append(opts, clientID(flow.ClientID)...)
+	switch flow.Acks {
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()))
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	default:
+		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
+	}
+	if !flow.Idempotent {
+		// franz-go allows one request in flight. The Java client, with which results are compared, allows five.
+		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(cmp.Or(flow.InFlight, 5)))
+	}
+	return opts
+}
+
+// deliveryTimeout returns the default delivery timeout. A drill predicts what applications will see while their brokers
+// restart, so it has the Java client's. A run is a drill if it has commands, or limits the recovery from incidents.
+func (x *execution) deliveryTimeout() time.Duration {
+	if x.opts.Hooks != nil || x.opts.Operation != nil || x.plan.AwaitsIncidents() {
+		return 2 * time.Minute
+	}
+	return 30 * time.Second
+}
+
+func codec(name string) kgo.CompressionCodec {
+	switch name {
+	case "gzip":
+		return kgo.GzipCompression()
+	case "snappy":
+		return kgo.SnappyCompression()
+	case "lz4":
+		return kgo.Lz4Compression()
+	case "zstd":
+		return kgo.ZstdCompression()
+	default:
+		return kgo.NoCompression()
+	}
+}
+
+func (sh *shard) newRecord() *record {
+	rec := &record{shard: sh}
+	rec.buf = make([]byte, stamps.Size, stamps.Size+gen.MaxKeySize+sh.generators.Values.Size())
+	rec.ends = make([]int, len(sh.generators.Headers))
+	rec.headers = make([]kgo.RecordHeader, 0, len(sh.generators.Headers)+1)
+	rec.done = rec.finish
+	if sh.flow.Transaction != nil {
+		rec.done = rec.produced
+	}
+	return rec
+}
+
+// Acquire implements pace.Sink.
+func (sh *shard) Acquire() bool {
+	candidates := sh.clients[sh.turn : sh.turn+1]
+	if sh.byKey {
+		candidates = sh.clients
+	}
+	if sh.flow.Transaction != nil && slices.ContainsFunc(candidates, func(p *producer) bool { return !p.txn.hasSpace() }) {
+		return false
+	}
+	return sh.run.inFlight.tryAcquire()
+}
+
+// Idle implements pace.Sink.
+func (sh *shard) Idle() {
+	for _, p := range sh.clients {
+		p.partitioner.idled = true
+	}
+}
+
+// Drop implements pace.Sink.
+func (sh *shard) Drop(_ int64, intended time.Duration) {
+	sh.slot(sh.run.schedule.Slot(intended)).Dropped.Add(1)
+	sh.advance()
+}
+
+// advance moves a replay to its next record.
+func (sh *shard) advance() {
+	if sh.replay != nil {
+		sh.replay.cursor.Advance()
+	}
+	sh.stopIfUnreadable()
+}
+
+// slot returns the shard's counters for slot i.
+func (sh *shard) slot(i int) *measure.Counters { return sh.run.metrics.Counters(sh.submetric, i) }
+
+// Send implements pace.Sink.
+func (sh *shard) Send(h pace.Dispatch) {
+	rec := sh.pool.Get().(*record)
+	sh.fill(rec, sh.clients[sh.turn], h)
+	if sh.generators.Withheld() {
+		sh.withhold(rec, h)
+		return
+	}
+	sh.advance()
+	sh.turn = (sh.turn + 1) % len(sh.clients)
+	p := rec.from
+	if sh.encodes { // which can take milliseconds: they are the generator's lag, and not the broker's service time
+		h.Now = sh.run.clocks.Load.Now()
+	}
+	rec.size = int64(len(rec.buf))
+	sh.run.inFlight.bytes.Add(rec.size)
+	if sh.replies != nil {
+		sh.replies.request(rec, h.Now)
+	}
+	if !h.Backpressured {
+		sh.lag.Record(rec.slot, h.Now-h.Intended)
+	}
+	if p.txn != nil {
+		p.txn.queue <- rec // cannot block: Acquire checked for space
+		return
+	}
+	rec.markSent(h.Now)
+	rec.base = p.resend.base.Load()
+	if p.resend.active.Load() && p.resend.hold(rec, false) {
+		return
+	}
+	// The client's buffer limit is above ours, so this neither blocks nor fails on a full buffer.
+	p.client.TryProduce(context.Background(), &rec.kafka, rec.done)
+}
+
+// markSent records that the record is passed to the client now.
+func (rec *record) markSent(now time.Duration) {
+	sh := rec.shard
+	sh.run.sampler.Advance(now)
+	rec.sent = now
+	rec.await(now)
+	if timer := rec.from.delivery; timer != nil {
+		rec.kafka.Context = timer.start()
+	}
+	late := now - rec.intended
+	sh.delay.Record(rec.slot, late)
+	slot := sh.slot(rec.slot)
+	slot.Sent.Add(1)
+	sh.sent.Add(1)
+	if late > measure.LateTolerance {
+		slot.Late.Add(1)
+	}
+}
+
+// await tells the partition's stall tracker that the record waits for a response.
+func (rec *record) await(now time.Duration) {
+	if rec.shard.flow.Acks != "0" {
+		rec.awaits = &rec.shard.topic.stalls[rec.kafka.Partition]
+		rec.awaits.Await(now)
+	}
+}
+
+// endWait undoes await, if the record still waits.
+func (rec *record) endWait() {
+	if rec.awaits != nil {
+		rec.awaits.Done()
+		rec.awaits = nil
+	}
+}
+
+// fill builds the next record and its stamp for p, or for the client that the key chooses. It does not allocate
+// once the record's buffer is large enough.
+func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
+	run := sh.run
+	now := sh.generators.EventTime(run.clocks.Load.Unix(h.Now))
+	if e := h.Entity; e != nil {
+		e.Fields = sh.generators.BeginStep(now, e.Random(), e.Fields)
+	} else {
+		sh.generators.Begin(now)
+	}
+	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
+	valueAt := len(buf)
+	buf = sh.generators.Values.Append(buf, now)
+	if sh.generators.Withheld() {
+		return
+	}
+	headerAt := len(buf)
+	for i, v := range sh.generators.Headers {
+		buf = v.Append(buf, now)
+		rec.ends[i] = len(buf)
+	}
+	rec.buf = buf // buf may have grown; it is not reallocated below
+	stamp, key, value := buf[:stamps.Size:stamps.Size], buf[stamps.Size:valueAt:valueAt], buf[valueAt:headerAt:headerAt]
+	if sh.generators.Values.Null() {
+		value = nil
+	}
+	stampHeader := !sh.flow.NoStamps && (!sh.generators.Values.Stamped() || len(value) < stamps.Size)
+	if !keyed {
+		key = nil
+	} else if sh.byKey && sh.replay == nil {
+		p = sh.clients[gen.Partition(key, int32(len(sh.clients)))]
+	}
+	partition, hashed := gen.Place(sh.flow, key, sh.topic.partitions)
+	if !hashed {
+		size := len(buf) - stamps.Size
+		if stampHeader {
+			size += len(stamps.Header) + stamps.Size
+		}
+		partition = p.partitioner.place(size, h.Now)
+	}
+	if sh.flow.Pinned {
+		partition = int32(sh.flow.Partition)
+	}
+	rec.headers = rec.headers[:0]
+	timestamp := sh.timestamp(now)
+	if sh.replay != nil {
+		// One client writes each partition, so that all its records keep their order.
+		partition = sh.replay.partition(key, sh.topic.partitions)
+		p, timestamp = sh.clients[int(partition)%len(sh.clients)], sh.replay.timestamp(run.clocks.Load.Unix(0), now)
+		sh.replay.addHeaders(rec)
+	}
+	for i, end := range rec.ends {
+		header := kgo.RecordHeader{Key: sh.flow.Headers[i].Key, Value: buf[headerAt:end:end]}
+		if sh.generators.Headers[i].Null() {
+			header.Value = nil
+		}
+		rec.headers = append(rec.headers, header)
+		headerAt = end
+	}
+	if !stampHeader {
+		stamp = nil
+	} else {
+		rec.headers = append(rec.headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
+	}
+	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.schedule.Slot(h.Intended), h.Intended, sh.responses
+	rec.txn, rec.from, rec.entity = p.txn, p, h.Entity
+	rec.seq = rec.stream.Sent()
+	if !sh.flow.NoStamps {
+		stamps.Encode(stamps.Stamp{
+			RunID: run.runID, IntendedNs: run.clocks.Load.Unix(h.Intended), Sequence: rec.seq, Producer: p.id, Partition: partition,
+		}, key, value, stamp)
+	}
+	rec.kafka = kgo.Record{Topic: sh.topic.plan.Name, Partition: partition, Key: key, Value: value, Headers: rec.headers,
+		Timestamp: timestamp}
+}
+
+// timestamp returns the timestamp of a record with the given event time. It is zero if the client should use the send time.
+func (sh *shard) timestamp(eventNs int64) time.Time {
+	if sh.flow.Timestamps == nil {
+		return time.Time{}
+	}
+	return time.Unix(0, eventNs)
+}
+
+// finish is the client's promise. It records the record's outcome.
+func (rec *record) finish(r *kgo.Record, err error) {
+	switch {
+	case err == nil:
+		now := rec.shard.run.clocks.Load.Now()
+		rec.from.failed[r.Partition] = false
+		rec.noteResponse(r.Partition, now)
+		rec.acked(r.Offset, now)
+	case isRejected(err):
+		rec.shard.topic.stalls[r.Partition].Rejected(rec.shard.run.clocks.Load.Now())
+		rec.failed(err)
+	case isRecreated(err) && !rec.shard.closed.Load():
+		rec.from.resend.hold(rec, true)
+	default:
+		rec.unknown(rec.deliveryError(err))
+	}
+}
+
+// produced is the promise of a transactional record, whose outcome is decided when the transaction ends.
+func (rec *record) produced(r *kgo.Record, err error) {
+	switch rec.err, rec.offset = rec.deliveryError(err), r.Offset; {
+	case err == nil:
+		rec.responded = rec.shard.run.clocks.Load.Now()
+		rec.noteResponse(r.Partition, rec.responded)
+	case !isRejected(err):
+		rec.shard.topic.stalls[r.Partition].Abandoned(rec.sent)
+	}
+	rec.endWait()
+	rec.txn.pending.Done()
+}
+
+// noteResponse records that the partition's leader responded.
+func (rec *record) noteResponse(partition int32, now time.Duration) {
+	rec.shard.topic.counters[partition].Written(now - rec.sent)
+	if rec.shard.flow.Acks != "0" {
+		rec.shard.topic.stalls[partition].Acked(rec.sent, now)
+	}
+}
+
+// acked, failed, unknown and aborted are the outcomes. Each record gets exactly one (D2).
+func (rec *record) acked(offset int64, now time.Duration) {
+	sh := rec.shard
+	sh.run.sampler.Advance(now)
+	sh.latency.Record(rec.slot, now-rec.intended)
+	sh.service.Record(rec.slot, now-rec.sent)
+	slot := sh.slot(rec.slot)
+	slot.Acked.Add(1)
+	slot.Bytes.Add(int64(len(rec.kafka.Value)))
+	if sh.flow.Acks == "0" {
+		slot.Unconfirmed.Add(1)
+		sh.run.inputs.add(&rec.kafka, inputUncertain)
+	} else { // with acks=0, the outcome stays unknown to the ledger
+		sh.run.inputs.add(&rec.kafka, inputAcked)
+		offset = ledgerOffset(offset, rec.base)
+		rec.stream.Acked(rec.seq, offset)
+		sh.topic.ledger.Keyed(rec.kafka.Partition, rec.kafka.Key, offset, rec.kafka.Value == nil, true)
+	}
+	if rec.entity != nil {
+		rec.entity.Acked(now)
+		rec.entity = nil
+	}
+	rec.release(true)
+}
+
+// ledgerOffset converts an offset in a topic's incarnation to the ledger's offset space. -1 (unknown) is unchanged.
+func ledgerOffset(offset, base int64) int64 {
+	if offset < 0 {
+		return offset
+	}
+	return offset + base
+}
+
+func (rec *record) failed(err error) {
+	rec.cancelRequest(false)
+	rec.shard.slot(rec.slot).Failed.Add(1)
+	// When a batch is rejected, franz-go fails all other batches of the partition. With idempotence the broker rejects
+	// those too. Without it they may have been appended, so only the first record is known to have failed.
+	if rec.shard.flow.Idempotent {
+		rec.stream.Failed(rec.seq)
+	} else if failed := &rec.from.failed[rec.kafka.Partition]; !*failed {
+		*failed = true
+		rec.stream.Failed(rec.seq)
+	} else {
+		rec.shard.run.inputs.add(&rec.kafka, inputUncertain)
+	}
+	rec.shard.run.countError(rec.shard.topic.explainSize(err))
+	rec.release(false)
+}
+
+func (rec *record) unknown(err error) {
+	rec.shard.run.inputs.add(&rec.kafka, inputUncertain)
+	rec.shard.topic.stalls[rec.kafka.Partition].Abandoned(rec.sent)
+	rec.shard.slot(rec.slot).Unknown.Add(1)
+	rec.recordWait()
+	rec.shard.run.countError(rec.shard.topic.explainSize(err))
+	rec.release(false)
+}
+
+// recordWait records the time that an unacknowledged record waited, as a lower bound on its latency. Omitting the worst
+// records would flatter the percentiles.
+func (rec *record) recordWait() {
+	sh := rec.shard
+	now := sh.run.clocks.Load.Now()
+	sh.latency.Record(rec.slot, now-rec.intended)
+	sh.service.Record(rec.slot, now-rec.sent)
+}
+
+func (rec *record) aborted(intended bool) {
+	rec.cancelRequest(true)
+	rec.shard.run.inputs.add(&rec.kafka, inputAborted)
+	if slot := rec.shard.slot(rec.slot); intended {
+		slot.Aborted.Add(1)
+	} else {
+		slot.Failed.Add(1)
+		rec.recordWait()
+	}
+	offset := ledgerOffset(rec.offset, rec.base)
+	if rec.err != nil {
+		offset = -1
+		rec.shard.run.countError(rec.shard.topic.explainSize(rec.err))
+	}
+	rec.stream.Aborted(rec.seq, offset)
+	rec.release(rec.err == nil)
+}
+
+// release frees the record's in-flight slot. After a failure a request may still refer to its bytes, so reuse must be
+// false.
+func (rec *record) release(reuse bool) {
+	sh, responses := rec.shard, rec.responses
+	rec.endWait()
+	if rec.entity != nil { // the record was not acknowledged
+		rec.entity.Failed()
+	}
+	sh.run.inFlight.bytes.Add(-rec.size)
+	if reuse && (sh.keepBytes == 0 || cap(rec.buf) <= sh.keepBytes) {
+		rec.kafka = kgo.Record{}
+		sh.pool.Put(rec)
+	}
+	sh.run.inFlight.records.Add(-1)
+	if responses != nil {
+		responses.Add()
+	}
+}
+
+// explainSize adds the topic's limit and the remedy to MESSAGE_TOO_LARGE. It returns other errors as they are.
+func (t *topicState) explainSize(err error) error {
+	if !errors.Is(err, kerr.MessageTooLarge) {
+		return err
+	}
+	limit := "its max.message.bytes"
+	if n := t.settings.MessageLimit(); n > 0 {
+		limit = fmt.Sprintf("max.message.bytes = %d", n)
+	}
+	return fmt.Errorf("%s: topic %s limits a batch to %s; raise that setting, or send smaller values or batches",
+		kerr.MessageTooLarge.Message, t.plan.Name, limit)
+}
+
+// isRejected reports whether the error proves that the broker did not and will not append the record (D3).
+func isRejected(err error) bool {
+	for _, definite := range []error{
+		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidTopicException, kerr.TopicAuthorizationFailed,
+		kerr.ClusterAuthorizationFailed, kerr.UnsupportedForMessageFormat, kerr.PolicyViolation, kerr.InvalidRecord,
+		kerr.InvalidTimestamp, kerr.InvalidRequiredAcks, kerr.SecurityDisabled, kgo.ErrMaxBuffered,
+	} {
+		if errors.Is(err, definite) {
+			return true
+		}
+	}
+	return false
+}
+
+// close closes the clients. Records without a response get an unknown outcome.
+func (sh *shard) close() {
+	sh.closed.Store(true)
+	for _, p := range sh.clients {
+		if p.txn != nil {
+			p.txn.stop()
+		}
+		if p.client != nil { // nil if opening it failed
+			p.client.Close()
+			p.resend.run.Wait()
+		}
+	}
+}

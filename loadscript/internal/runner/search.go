@@ -1,0 +1,266 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// search is the find_max_rate executor.
+type search struct {
+	plan       *plan.Scenario
+	schedule   *workload.Schedule
+	opts       Options
+	clocks     *measure.Clocks
+	topics     map[string]*topicState
+	inFlight   *inFlight
+	meter      *meter
+	timeline   *measure.Timeline
+	outcome    *evaluate.Outcome
+	executor   *executor
+	drain      *drainer
+	collect    func(context.Context) *evaluate.Evaluator
+	metrics    *measure.Metrics
+	firstEvent int // index of the current trial's first event
+
+	watched            watchedGroups
+	replies            replyReaders
+	awaitApplication   func(context.Context) (wait func())
+	collectApplication func(*evaluate.Outcome)
+	// unmeasured holds the replies that came before each trial.
+	unmeasured []reply.Totals
+}
+
+// newSearch requires that the scenario's clients are open.
+func newSearch(s *scenario) *search {
+	return &search{
+		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight,
+		meter: s.meter, timeline: s.timeline,
+		metrics: s.metrics, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
+		watched: s.watched, replies: s.replies, awaitApplication: s.awaitApplication, collectApplication: s.collectApplication,
+	}
+}
+
+// run tries one rate after another and drains after each. The scenario keeps the measurement of the highest passing
+// rate, or of the last trial if none passed. changes counts the beginnings and ends of incidents.
+func (x *search) run(ctx context.Context, result *report.Scenario, changes *atomic.Int64) {
+	e := x.plan.Executor
+	if x.plan.Warmup > 0 {
+		x.warmUp(ctx)
+	}
+	x.collectApplication(x.outcome) // An interrupt may come before the first trial.
+	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
+	var kept measurement
+	passed := map[float64]measurement{} // by rate; further trials can lower the result
+	var cooldown time.Duration
+	for ctx.Err() == nil {
+		rate, ok := b.Next()
+		if !ok || pace.Sleep(ctx, cooldown) != nil {
+			break
+		}
+		before := changes.Load()
+		probe, throttle, defective := x.try(ctx, rate)
+		m := x.save()
+		if ctx.Err() != nil || died(x.opts.Dead) {
+			if len(b.Trials) == 0 {
+				kept = m // keep the partial measurement
+			}
+			break
+		}
+		b.Record(probe, throttle, changes.Load() != before)
+		kept, cooldown = m, throttle.Cooldown()
+		if probe.Pass {
+			passed[rate] = m
+		}
+		if x.meter.monitor.IsAborted() {
+			break
+		}
+		if x.inFlight.records.Load() > 0 {
+			x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
+				plan.FormatRate(rate), plan.FormatDuration(x.plan.Drain)))
+			break
+		}
+		if (defective || !x.awaitIdle(ctx)) && ctx.Err() == nil {
+			// A lower rate would only hide the defect, so the run fails with this trial's results.
+			x.outcome.Notes = append(x.outcome.Notes,
+				fmt.Sprintf("the search ended at %s without a result: the application failed for another reason than its speed", plan.FormatRate(rate)))
+			result.Probes = b.Trials
+			x.restore(m)
+			return
+		}
+	}
+	result.Probes = b.Trials
+	result.MaxRate, result.MaxRateCaveat = b.Result()
+	if result.MaxRate > 0 {
+		kept, result.MaxRateUndiverted = passed[result.MaxRate], b.Undiverted()
+		x.outcome.Notes = append(x.outcome.Notes,
+			fmt.Sprintf("highest passing rate: %s, after %d trials; latencies, counts and the series are from its last passing trial, "+
+				"and the ledger covers all trials", plan.FormatRate(result.MaxRate), len(b.Trials)))
+	}
+	if note := b.Throttle.Note("hold"); b.Throttle.Brief() {
+		x.outcome.Findings = append(x.outcome.Findings, report.Finding{Name: "quota", Required: "measured after its burst", Measured: note})
+	} else if note != "" {
+		x.outcome.Notes = append(x.outcome.Notes, note)
+	}
+	x.restore(kept)
+	if len(b.Trials) > 0 {
+		x.finishReplies(ctx)
+	}
+}
+
+// finishReplies adds the wrong and repeated replies that came before, between and after the trials to the results.
+func (x *search) finishReplies(ctx context.Context) {
+	x.outcome.Findings = append(x.outcome.Findings, x.replies.finish(ctx, time.Now())...)
+	for _, t := range append(x.unmeasured, x.replies.take()) {
+		x.outcome.Replies.AddUnmeasured(t)
+	}
+}
+
+// warmUp runs the warm-up before the first trial.
+func (x *search) warmUp(ctx context.Context) {
+	length := x.plan.Warmup
+	stages := []plan.Stage{{Kind: "hold", Name: "warm-up", Duration: length, From: x.plan.Executor.StartRate,
+		To: x.plan.Executor.StartRate}}
+	x.schedule.SetStages(stages, workload.EndlessWarmup)
+	stop := x.meter.start(context.WithoutCancel(ctx))
+	x.executor.runOpen(ctx, stages, 0)
+	x.awaitDrain(ctx)
+	stop()
+	x.awaitIdle(ctx)
+}
+
+// awaitDrain waits for the responses, the consumers and the application.
+func (x *search) awaitDrain(ctx context.Context) {
+	x.drain.settle(ctx)
+	wait := x.awaitApplication(ctx)
+	x.drain.converge(ctx)
+	wait()
+}
+
+// awaitIdle lets the application finish what the drain has left. It returns false if a watched group stops committing.
+func (x *search) awaitIdle(ctx context.Context) bool {
+	x.replies.awaitIdle(ctx)
+	return x.watched.awaitIdle(ctx)
+}
+
+// try offers one rate for the hold time, drains, and evaluates the SLO. defective is set if replies failed for another
+// reason than overload.
+func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxrate.Throttle, defective bool) {
+	e := x.plan.Executor
+	stages := []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Hold, From: rate, To: rate}}
+	x.schedule.SetStages(stages, 0)
+	x.watched.reset(ctx)
+	x.unmeasured = append(x.unmeasured, x.replies.take())
+	x.clocks.Start(x.plan.Start)
+	x.reset()
+	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, plan.FormatRate(rate)), time.Now())
+	stop := x.meter.start(context.WithoutCancel(ctx))
+	x.executor.runOpen(ctx, stages, 0)
+	x.awaitDrain(ctx)
+	stop()
+
+	x.collectApplication(x.outcome)
+	x.outcome.Replies = x.replies.take()
+	evaluator := x.collect(ctx)
+	r := evaluate.Describe(x.schedule, x.outcome.Topics)
+	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
+	evaluator.Totals(&r)
+	probe := report.Probe{Rate: rate, Pass: true}
+	var details []string
+	fail := func(text string) {
+		probe.Pass = false
+		details = append(details, text)
+	}
+	for _, t := range e.SLO {
+		got := evaluator.Threshold(&r, t)
+		r.Thresholds = append(r.Thresholds, got)
+		if got.Pass {
+			details = append(details, fmt.Sprintf("%s: %s", t.Expr, got.Shown))
+		} else {
+			fail(fmt.Sprintf("%s does not hold: %s", t.Expr, got.Shown))
+		}
+	}
+	for _, text := range maxrate.Overload(&r, e.Hold) {
+		fail(text)
+	}
+	failures, defective := evaluator.ReplyFailures(&r)
+	for _, text := range failures {
+		fail(text)
+	}
+	probe.Diverted = reply.Sum(x.outcome.Replies.Slots).Diverted
+	if probe.Diverted > 0 {
+		details = append(details, humanize.Count(probe.Diverted)+" diverted")
+	}
+	if limit := evaluator.GeneratorLimit(&r); limit != "" && !probe.Pass {
+		probe.GeneratorLimit, details = limit, append(details, "loadscript was at its own limit: "+limit)
+	}
+	probe.Detail = strings.Join(details, "; ")
+	return probe, maxrate.ThrottleOf(&r), defective
+}
+
+// measurement holds everything measured in one trial.
+type measurement struct {
+	stages       []plan.Stage
+	metrics      measure.SavedMetrics
+	observations evaluate.Observations
+	stalls       map[*topicState][]measure.StallTracker
+	counts       pace.Counts
+	drain        report.Drain
+	watched      map[string]groupwatch.Result
+	replies      reply.Totals
+	first, end   int // range of its events in the timeline
+}
+
+// save moves the current trial's measurement out. No record may be in flight.
+func (x *search) save() measurement {
+	out := measurement{
+		stages: x.plan.Stages, metrics: x.metrics.Save(), observations: x.meter.monitor.Observations,
+		stalls: map[*topicState][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
+		first: x.firstEvent, end: x.timeline.Len(), watched: x.outcome.Watched, replies: x.outcome.Replies,
+	}
+	for _, f := range x.topics {
+		out.stalls[f] = f.stalls
+	}
+	return out
+}
+
+// reset clears all measurements for the next trial.
+func (x *search) reset() {
+	x.metrics.Reset()
+	for _, f := range x.topics {
+		f.stalls = make([]measure.StallTracker, f.partitions)
+	}
+	x.outcome.Counts, x.outcome.Drain, x.firstEvent = pace.Counts{}, report.Drain{}, x.timeline.Len()
+	x.meter.phase.Store("running")
+	x.meter.sampler.Rebase()
+	x.meter.monitor.Reset()
+}
+
+// restore makes a saved trial the scenario's measurement.
+func (x *search) restore(from measurement) {
+	if from.stages == nil {
+		return // no trial ran
+	}
+	x.metrics.Restore(from.metrics)
+	x.meter.monitor.Restore(from.observations)
+	for f, stalls := range from.stalls {
+		f.stalls = stalls
+	}
+	x.outcome.Counts, x.outcome.Drain = from.counts, from.drain
+	x.outcome.Watched, x.outcome.Replies = from.watched, from.replies
+	x.schedule.SetStages(from.stages, 0)
+	x.timeline.Keep(from.first, from.end)
+}

@@ -1,0 +1,170 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+)
+
+// A share_consume(…) flow is a consumeFlow whose members acknowledge records instead of committing offsets
+// (share_member.go). Their deliveries say nothing about what the log holds, so the verifier always reads the topic back.
+
+// openShareGroup creates the flow's group on the cluster and in the ledger.
+func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err error) {
+	if f.topic.settings.Compacts() {
+		return fmt.Errorf("%w: topic %s is compacted, so %s would never receive some records; use cleanup.policy=delete",
+			setup.ErrMismatch, f.topic.plan.Name, f.name())
+	}
+	if t := f.plan.Share.DeadLetter; t != nil && s.topics[t.Name].settings[plan.DeadLetterEnable] == "false" {
+		return fmt.Errorf("%w: share groups may not write to topic %s; set %s=true on it", setup.ErrMismatch, t.Name, plan.DeadLetterEnable)
+	}
+	empty := !slices.ContainsFunc(f.topic.begin, func(end int64) bool { return end > 0 })
+	if f.group, err = s.fixtures.Groups.PrepareShare(ctx, f.plan, s.runID, empty); err != nil {
+		return fmt.Errorf("%w: %w", setup.ErrMismatch, err)
+	}
+	if f.unprobed && !empty { // otherwise the broker looks the end up at the first fetch, which may follow the first record
+		if err := s.fixtures.Groups.StartShareAt(ctx, f.group, f.topic.plan.Name, f.topic.begin); err != nil {
+			return fmt.Errorf("%w: setting the start offsets of %s: %w", kclient.ErrUnreachable, f.name(), err)
+		}
+	}
+	f.share = f.topic.ledger.ShareGroup(f.reader, f.plan.Share.DeliveryLimit, f.plan.Share.DeadLetter != nil)
+	if s.plan.VerifiesKeyOrder(f.plan) {
+		f.share.VerifyKeyOrder()
+	}
+	f.pollLeaders(ctx)
+	return nil
+}
+
+// awaitShareMembers waits until the coordinator has assigned partitions to all members of a share group.
+func (f *consumeFlow) awaitShareMembers(ctx *setup.IdleContext) error {
+	for most := 0; ; {
+		described, err := f.run.admin.DescribeShareGroups(ctx, f.group)
+		assigned := 0
+		for _, m := range described[f.group].Members {
+			if len(m.Assignment) > 0 {
+				assigned++
+			}
+		}
+		if assigned >= f.plan.Members {
+			return nil
+		}
+		if assigned > most {
+			most = assigned
+			ctx.Progress(assigned, f.plan.Members, "members have joined "+f.name())
+		}
+		f.assignment.mu.Lock()
+		err = cmp.Or(f.assignment.lastErr, err, described[f.group].Err)
+		f.assignment.mu.Unlock()
+		if kclient.IsDenied(err) || pace.Sleep(ctx, 50*time.Millisecond) != nil {
+			return fmt.Errorf("%w: %d of the %d members of %s were assigned partitions (%w)",
+				kclient.ErrUnreachable, most, f.plan.Members, f.name(), cmp.Or(err, ctx.Err()))
+		}
+	}
+}
+
+// pollLeaders looks up the leaders of the flow's partitions.
+func (f *consumeFlow) pollLeaders(ctx context.Context) {
+	topics, err := f.run.admin.ListTopics(ctx, f.topic.plan.Name)
+	if partitions := topics[f.topic.plan.Name].Partitions; err == nil && len(partitions) >= int(f.topic.partitions) {
+		f.leaders.Store(&partitions)
+	}
+}
+
+// pollShareOffsets asks the broker how far a share group is. Only the broker knows that an acknowledgement with an
+// unknown outcome took effect, or that it has written a dead letter.
+func (f *consumeFlow) pollShareOffsets(ctx context.Context) {
+	ends := make([]int64, f.topic.partitions)
+	for p := range ends {
+		ends[p] = f.topic.ledger.End(int32(p))
+	}
+	described, err := f.run.admin.DescribeShareGroupOffsets(ctx, f.group)
+	if err != nil {
+		return // the next poll tries again
+	}
+	for p, o := range described[f.group].Offsets[f.topic.plan.Name] {
+		if o.Err != nil || p >= f.topic.partitions {
+			continue
+		}
+		if o.Lag == 0 { // Apache Kafka stores a start offset that lacks the last acknowledgements
+			o.StartOffset = max(o.StartOffset, ends[p])
+		}
+		f.share.Advance(p, o.StartOffset)
+	}
+}
+
+// shareVerdict verifies a share group, after the topics have been read back.
+func (f *consumeFlow) shareVerdict() ledger.ShareVerdict {
+	v := f.share.Verify(f.topic.logStart)
+	v.Group = f.plan.Group
+	return v
+}
+
+// readDeadLetters passes the dead letters that the run added to a topic to their share groups.
+func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
+	ends, err := kclient.EndOffsets(ctx, a.admin, t.plan.Name, t.partitions)
+	if err != nil {
+		return a.opts.client().Explain(a.plan.Drain, err)
+	}
+	unread := map[int32]kgo.Offset{}
+	for p, end := range ends {
+		if end > t.begin[p] {
+			unread[int32(p)] = kgo.NewOffset().At(t.begin[p])
+			a.offsets.Add(end - t.begin[p])
+		}
+	}
+	left := len(unread)
+	if left == 0 {
+		return nil
+	}
+	client, err := kgo.NewClient(append(a.reading.Opts("verify"), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.plan.Name: unread}), kgo.FetchMaxWait(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for last := error(nil); left > 0; {
+		fetches := client.PollFetches(ctx)
+		if ctx.Err() != nil {
+			return fmt.Errorf("reading dead letters: %w", cmp.Or(last, ctx.Err()))
+		}
+		last = cmp.Or(fetches.Err(), last)
+		kclient.BackOff(client, fetches)
+		fetches.EachRecord(func(r *kgo.Record) {
+			a.consumers.deadLetter(r)
+			if r.Offset+1 == ends[r.Partition] {
+				left--
+			}
+		})
+		if n := fetches.NumRecords(); n > 0 {
+			a.advance(int64(n))
+		}
+	}
+	return nil
+}
+
+// deadLetter passes a record to the share group that its KIP-1191 headers name, if any.
+func (fs consumers) deadLetter(r *kgo.Record) {
+	headers := map[string]string{}
+	for _, h := range r.Headers {
+		headers[h.Key] = string(h.Value)
+	}
+	partition, err := strconv.ParseInt(headers["__dlq.errors.partition"], 10, 32)
+	offset, err2 := strconv.ParseInt(headers["__dlq.errors.offset"], 10, 64)
+	for _, f := range fs {
+		if f.share != nil && err == nil && err2 == nil && headers["__dlq.errors.group"] == f.group &&
+			headers["__dlq.errors.topic"] == f.topic.plan.Name {
+			f.share.DeadLetter(int32(partition), offset)
+		}
+	}
+}

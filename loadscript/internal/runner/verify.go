@@ -1,0 +1,343 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+)
+
+// verifier completes the ledger of each topic after the load. At least one reader must have read the whole topic.
+type verifier struct {
+	plan      *plan.Scenario
+	opts      Options
+	admin     *kadm.Client
+	clocks    *measure.Clocks
+	topics    map[string]*topicState
+	consumers consumers
+	outcome   *evaluate.Outcome
+	// disrupted is set if brokers may have lost records that consumers had already received.
+	disrupted bool
+	reading   kclient.Config // of the clients that read back
+
+	idle          *setup.IdleContext
+	done, offsets atomic.Int64 // read back, and to read back, in the topics begun so far
+}
+
+func newVerifier(s *scenario, idle *setup.IdleContext) *verifier {
+	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics,
+		consumers: s.consumers, outcome: s.outcome, idle: idle,
+		disrupted: s.incidents.seen.Load() > 0 || s.opts.Hooks != nil || s.opts.Operation != nil}
+}
+
+// advance counts offsets that were read back, and restarts the timeout.
+func (a *verifier) advance(offsets int64) {
+	a.idle.Progress(int(a.done.Add(offsets)), int(a.offsets.Load()), "offsets are read back")
+}
+
+// addBrokers lets the clients that read back bootstrap from any broker, because the given ones may be down by now.
+func (a *verifier) addBrokers(ctx context.Context) {
+	a.reading = a.opts.client()
+	if died(a.opts.Dead) || !a.disrupted && len(a.plan.Faults) == 0 {
+		return
+	}
+	meta, _ := a.admin.BrokerMetadata(ctx) // the next request reports an unreachable cluster
+	a.reading.Brokers = slices.Clone(a.reading.Brokers)
+	for _, b := range meta.Brokers {
+		a.reading.Brokers = append(a.reading.Brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+}
+
+// run verifies all topics and stores their verdicts in the outcome.
+func (a *verifier) run(work context.Context) error {
+	a.addBrokers(work)
+	settings := setup.TopicSettings(work, a.admin, slices.Collect(maps.Keys(a.topics))...)
+	list := a.plan.Topics()
+	a.outcome.Verdicts = make([]ledger.Verdict, len(list))
+	errs := make([]error, len(list))
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrentVerify)
+	for i, t := range list {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			f := a.topics[t.Name]
+			if actual := settings[t.Name]; actual != nil { // the settings may have changed during the run
+				f.settings = actual
+			}
+			if a.outcome.Verdicts[i], errs[i] = a.topic(work, f); errs[i] != nil {
+				errs[i] = fmt.Errorf("cannot verify topic %s: %w", t.Name, errs[i])
+			} else {
+				a.advance(0)
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// maxConcurrentVerify limits how many topics are read back concurrently.
+const maxConcurrentVerify = 8
+
+func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, error) {
+	if a.plan.IsDeadLetterTopic(f.plan.Name) {
+		return f.ledger.Verify(nil), a.readDeadLetters(ctx, f)
+	}
+	elapsed := a.clocks.Load.Now()
+	expires := f.expires(a.plan, elapsed)
+	someYoung := f.markYoung(a.plan, elapsed)
+	err := a.ensureRead(ctx, f, expires && !someYoung)
+	var starts []int64
+	if expires {
+		// on error, no record counts as expired, which is the strict choice
+		starts, _ = kclient.StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+		for p := range starts {
+			starts[p] += f.base.Load()
+		}
+	}
+	f.logStart = starts
+	v := f.ledger.Verify(starts)
+	if expires {
+		v.KeepLosses(&f.skipped)
+	}
+	return v, err
+}
+
+// ensureRead finds a consumer that read the whole topic, or else reads the topic back. expires reports whether
+// retention may have deleted the records of every flow.
+func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) error {
+	if died(a.opts.Dead) {
+		return fmt.Errorf("%w: the broker has exited", kclient.ErrUnreachable)
+	}
+	ends, err := kclient.EndOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+	if err != nil && !a.opts.Segment.Distributed() && a.deleted(ctx, f) {
+		f.deleted = true
+		reader := f.ledger.LogReader("reading back", a.transactional(f)) // a deleted topic has nothing left to read
+		for p := range f.partitions {
+			reader.Complete(p)
+		}
+		return nil
+	}
+	if err != nil {
+		return a.opts.client().Explain(a.plan.Drain, err)
+	}
+	if a.opts.Segment.Distributed() {
+		if len(a.plan.Verify) == 0 {
+			return nil
+		}
+		return a.readBack(ctx, f, ends) // each segment reads some partitions; the merge sees them all
+	}
+	complete := false
+	// After damage to the brokers' files, what consumers received says nothing about what the cluster still has.
+	mustReadBack := f.ledger.Diverged() || a.plan.Injects(plan.OnData) || (a.disrupted && written(a.plan, f.plan.Name))
+	for p, end := range ends {
+		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
+		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))
+	}
+	for _, flow := range a.consumers {
+		if flow.topic != f || mustReadBack || flow.share != nil {
+			continue
+		}
+		all := flow.reader.Behind() == 0
+		for p, end := range ends {
+			// A consumer that read nothing because nothing was written to an existing topic is also at the end.
+			if base := f.base.Load(); flow.reader.Position(int32(p)) >= base+end || base == 0 && end == f.begin[p] {
+				flow.reader.Complete(int32(p))
+			} else {
+				all = false
+			}
+		}
+		// Only a read_committed consumer can tell the outcome of transactions.
+		complete = complete || all && (flow.plan.Isolation == "read_committed" || !a.transactional(f))
+	}
+	if len(a.plan.Verify) == 0 {
+		return nil // the script verifies no invariant, so skip the cost of reading back
+	}
+	if !expires && f.base.Load() == 0 { // a record that was delivered and then deleted still counts as lost
+		starts, err := kclient.StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+		if err != nil {
+			return a.opts.client().Explain(a.plan.Drain, err)
+		}
+		for p, start := range starts {
+			mustReadBack = mustReadBack || start > f.begin[p]
+		}
+	}
+	if !mustReadBack && (complete || !written(a.plan, f.plan.Name) && len(a.consumers.of(f)) > 0) {
+		return nil
+	}
+	return a.readBack(ctx, f, ends)
+}
+
+// deleted reports whether the topic no longer exists. A broker that has just restarted may have stale metadata, so
+// several consecutive responses must agree.
+func (a *verifier) deleted(ctx context.Context, f *topicState) bool {
+	for range deletedChecks {
+		details, err := a.admin.ListTopics(ctx, f.plan.Name)
+		if d, ok := details[f.plan.Name]; err != nil || ok && !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
+			return false
+		}
+		if pace.Sleep(ctx, kclient.MaxBackoff/2) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// deletedChecks is the number of metadata responses that must report a topic as unknown.
+const deletedChecks = 6
+
+// written reports whether the scenario writes to the topic.
+func written(sc *plan.Scenario, topic string) bool {
+	return sc.Processed(topic) || slices.ContainsFunc(sc.Produce, func(p plan.Produce) bool { return p.Topic.Name == topic })
+}
+
+// mayExpireUnread reports whether retention may delete records of a topic that only the final read-back would verify.
+// Reading them during the run instead would add a consumer's load to the measurement.
+func mayExpireUnread(sc *plan.Scenario, f *topicState) bool {
+	length := sc.Duration()
+	if length >= workload.OpenEnded {
+		length = 0 // The length is unknown, so only a limit on the size is a reason to warn.
+	}
+	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.expires(sc, length) &&
+		!slices.ContainsFunc(sc.Consume, func(c plan.Consume) bool { return c.Topic.Name == f.plan.Name })
+}
+
+// transactional reports whether the scenario writes to the topic in transactions.
+func (a *verifier) transactional(f *topicState) bool {
+	for _, p := range a.plan.Produce {
+		if p.Transaction != nil && p.Topic.Name == f.plan.Name {
+			return true
+		}
+	}
+	return a.plan.Processed(f.plan.Name)
+}
+
+// readBack reads a topic with a new client, from where the scenario began to the current end offsets.
+func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) error {
+	var reader *ledger.Reader
+	isolation := kgo.ReadUncommitted()
+	if a.transactional(f) {
+		isolation = kgo.ReadCommitted()
+	}
+	reader = f.ledger.LogReader("reading back", a.transactional(f))
+	starts, err := kclient.StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+	if err != nil {
+		return fmt.Errorf("%w: %w", kclient.ErrUnreachable, err)
+	}
+	base := f.base.Load()
+	next, position := unread(f, reader, starts, ends, a.opts.Segment)
+	left := len(next)
+	if left == 0 {
+		return nil
+	}
+	for p := range next {
+		a.offsets.Add(ends[p] - position[p])
+	}
+	client, err := kgo.NewClient(append(a.reading.Opts("verify"),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.plan.Name: next}),
+		kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.FetchMaxBytes(8<<20), // the default of 50 MiB per broker would dominate the run's memory
+		kgo.KeepRetryableFetchErrors(),
+		kgo.FetchIsolationLevel(isolation),
+		kgo.KeepControlRecords(),
+	)...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var last error
+	failingSince := map[int32]time.Time{} // when each partition first returned a storage error
+	for left > 0 {
+		fetches := client.PollFetches(ctx)
+		if ctx.Err() != nil {
+			return fmt.Errorf("reading back: timed out before the end of %s (%w)", text.Plural(left, "partition"), cmp.Or(last, ctx.Err()))
+		}
+		kclient.BackOff(client, fetches)
+		stuck := false
+		fetches.EachError(func(_ string, p int32, err error) {
+			last = err
+			if p < 0 || p >= f.partitions {
+				return
+			}
+			if isStorageError(err) && failingSince[p].IsZero() {
+				failingSince[p] = time.Now()
+			}
+			if isCorruptBatch(err) || isStorageError(err) && time.Since(failingSince[p]) > storageErrorTimeout {
+				reader.Unreadable(p, err.Error())
+				stuck = true
+			}
+		})
+		advanced := int64(0)
+		fetches.EachRecord(func(r *kgo.Record) {
+			if r.Offset >= ends[r.Partition] {
+				return // written after the end offsets were listed
+			}
+			if r.Attrs.IsControl() {
+				reader.Skip(r.Partition, r.Offset+base)
+			} else {
+				read(reader, r, base)
+			}
+			if p := r.Partition; position[p] < ends[p] && r.Offset+1 >= ends[p] {
+				reader.Complete(p)
+				left--
+			}
+			advanced += max(r.Offset+1-position[r.Partition], 0)
+			position[r.Partition] = max(position[r.Partition], r.Offset+1)
+		})
+		if advanced > 0 {
+			a.advance(advanced)
+		}
+		if stuck {
+			// records after a corrupt batch are unreadable: the verdict reports the corruption and counts them as
+			// unseen
+			return nil
+		}
+	}
+	return nil
+}
+
+// storageErrorTimeout is how long readBack waits for another replica to take over after a storage error.
+const storageErrorTimeout = 3 * time.Second
+
+// unread returns the offsets at which to start reading the partitions that hold unread records, and the position of
+// every partition. It marks the segment's other partitions as complete.
+func unread(f *topicState, reader *ledger.Reader, starts, ends []int64,
+	segment workload.Segment) (next map[int32]kgo.Offset, position []int64) {
+	next, position = map[int32]kgo.Offset{}, make([]int64, f.partitions)
+	for p := range f.partitions {
+		position[p] = starts[p]
+		if !segment.Owns(int(p)) {
+			continue
+		}
+		if f.base.Load() == 0 {
+			position[p] = max(starts[p], f.begin[p])
+		}
+		if position[p] >= ends[p] {
+			reader.Complete(p)
+			continue
+		}
+		next[p] = kgo.NewOffset().At(position[p])
+	}
+	return next, position
+}

@@ -1,0 +1,138 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// violationWatcher checks the ledgers while the load runs, and announces violations as it finds them (D11).
+type violationWatcher struct {
+	run       *execution
+	topics    map[string]*topicState
+	consumers *consumers // grows while the scenario is prepared
+
+	suspected map[string]int64 // by topic: the records that the previous check found skipped
+	announced map[string]int64 // by invariant: the count at its last announcement
+
+	mu    sync.Mutex
+	found []report.Invariant // guarded by mu; each violated invariant at its highest count
+}
+
+// The watcher checks every violationInterval, but spends at most 1/violationBudget of the time on it.
+const (
+	violationInterval = 2 * time.Second
+	violationBudget   = 50
+)
+
+func newViolationWatcher(s *scenario) *violationWatcher {
+	return &violationWatcher{run: s.execution, topics: s.topics, consumers: &s.consumers,
+		suspected: map[string]int64{}, announced: map[string]int64{}}
+}
+
+// watch checks the ledgers until ctx ends.
+func (w *violationWatcher) watch(ctx context.Context) {
+	for pause := violationInterval; pace.Sleep(ctx, pause) == nil; {
+		begun := time.Now()
+		var verdicts []ledger.Verdict
+		for _, t := range w.run.plan.Topics() {
+			verdicts = append(verdicts, w.check(ctx, w.topics[t.Name]))
+		}
+		for _, v := range evaluate.Violations(w.run.plan, verdicts, w.consumers.shareViolations()) {
+			w.record(v)
+		}
+		pause = min(max(violationInterval, violationBudget*time.Since(begun)), time.Minute)
+	}
+}
+
+// check returns a topic's violations. It counts a skipped record as lost only if two consecutive checks agree and
+// retention cannot explain it.
+func (w *violationWatcher) check(ctx context.Context, f *topicState) ledger.Verdict {
+	v := f.ledger.Violations(nil)
+	elapsed := w.run.clocks.Load.Now()
+	expires := f.expires(w.run.plan, elapsed)
+	switch {
+	case w.run.opts.Segment.Distributed(): // another segment may have read them
+		v.Lost = 0
+	case v.Lost > 0 && expires:
+		v.Lost = 0
+		f.markYoung(w.run.plan, elapsed)
+		// Retention may advance during the check, so the start offsets count only if they are the same afterwards.
+		if starts := w.logStart(ctx, f); starts != nil {
+			if retained := f.ledger.Violations(starts); retained.Lost == 0 || slices.Equal(starts, w.logStart(ctx, f)) {
+				v = retained
+			}
+		}
+	}
+	name := f.plan.Name
+	v.Lost, w.suspected[name] = min(v.Lost, w.suspected[name]), v.Lost
+	if v.Lost > f.skipped.Lost {
+		f.skipped = v
+	}
+	v.KeepLosses(&f.skipped)
+	return v
+}
+
+// logStart returns the topic's start offsets in the ledger's offset space, or nil if the cluster does not tell in time.
+func (w *violationWatcher) logStart(ctx context.Context, f *topicState) []int64 {
+	ctx, cancel := context.WithTimeout(ctx, violationInterval)
+	defer cancel()
+	starts, err := kclient.StartOffsets(ctx, w.run.admin, f.plan.Name, f.partitions)
+	if err != nil {
+		return nil
+	}
+	for p := range starts {
+		starts[p] += f.base.Load()
+	}
+	return starts
+}
+
+// record keeps a violation. It announces the first of each invariant, and then each doubling of its count.
+func (w *violationWatcher) record(v report.Invariant) {
+	w.mu.Lock()
+	if i := slices.IndexFunc(w.found, func(o report.Invariant) bool { return o.Name == v.Name }); i < 0 {
+		w.found = append(w.found, v)
+	} else if v.Count >= w.found[i].Count {
+		w.found[i] = v
+	}
+	w.mu.Unlock()
+	if v.Count < 2*w.announced[v.Name] {
+		return
+	}
+	w.announced[v.Name] = v.Count
+	detail := v.Detail
+	if len(v.Examples) > 0 {
+		detail += "; for example " + v.Examples[0]
+	}
+	w.run.timeline.Start(report.Event{Kind: "violation", Name: v.Name, Detail: detail})
+	w.run.opts.Note("%s: invariant violated: %s: %s", w.run.plan.Name, v.Name, detail)
+}
+
+// violations returns the violated invariants, and the sum of their counts.
+func (w *violationWatcher) violations() (list []report.Invariant, count int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, v := range w.found {
+		count += v.Count
+	}
+	return slices.Clone(w.found), count
+}
+
+// shareViolations returns what the share groups' ledgers know so far.
+func (fs consumers) shareViolations() (list []ledger.ShareVerdict) {
+	for _, f := range fs {
+		if f.share != nil {
+			v := f.share.Violations()
+			v.Group = f.plan.Group
+			list = append(list, v)
+		}
+	}
+	return list
+}

@@ -1,0 +1,271 @@
+package script
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.starlark.net/starlark"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
+)
+
+func buildEntity(c *call) (any, error) {
+	v := arg[plan.Value](c, "fields")
+	if v.Contains(plan.ValueEncoded) {
+		c.reject("fields", "encode the step's value instead of the entity", "", `value = gen.avro("order.avsc", dict(order, status = "paid"))`)
+		return nil, nil
+	}
+	field := func(v plan.Value) *generator {
+		// A pick of one leaves a gen.shared its identity, so that the fields that use it agree.
+		if v.Entity == 0 && v.Origin != 0 && c.s.generators[v.Origin-1].shared {
+			v = plan.Value{Kind: plan.ValuePick, List: []plan.Value{v}}
+		}
+		g := c.s.newGenerator(&built{table: c.table, pos: c.pos, args: c.given, value: v})
+		v = g.plan()
+		v.Entity = cmp.Or(v.Entity, v.Origin)
+		g.value, g.shared = v, true
+		return g
+	}
+	if _, isDict := c.given[0].(*starlark.Dict); !isDict {
+		return field(v), nil
+	}
+	// With a generator for each field, a record need not search the entity's JSON.
+	fields := starlark.NewDict(len(v.Fields))
+	for _, f := range v.Fields {
+		fields.SetKey(starlark.String(f.Name), field(f.Value)) // cannot fail: a string is hashable
+	}
+	return fields, nil
+}
+
+func buildDelays(c *call) (any, error) {
+	_, kind, _ := cutMember(c.table.Name)
+	low, high := c.table.Params[0].Name, c.table.Params[1].Name
+	d := plan.Delay{Kind: kind, A: time.Duration(arg[units.Dur](c, low)), B: time.Duration(arg[units.Dur](c, high))}
+	if kind == "lognormal" {
+		c.positive(low)
+	}
+	if d.B <= d.A {
+		c.reject(high, fmt.Sprintf("%s is not longer than %s", plan.FormatDuration(d.B), plan.FormatDuration(d.A)), "", c.table.Example)
+	}
+	return d, nil
+}
+
+// step is a step(…) value, whose successors are still names.
+type step struct {
+	name    string
+	pos     plan.Pos
+	topic   plan.Topic
+	value   plan.Value
+	key     *plan.Key // nil: the lifecycle's
+	headers []plan.Header
+	after   plan.Delay
+	next    []successor
+}
+
+// successor is an entry of a step's next. An empty name ends the entity.
+type successor struct {
+	name   string
+	weight float64
+}
+
+func buildStep(c *call) (any, error) {
+	st := step{name: arg[string](c, "name"), pos: c.pos, topic: c.topic().Topic, value: arg[plan.Value](c, "value"),
+		headers: arg[[]plan.Header](c, "headers"), after: arg[plan.Delay](c, "after"), next: arg[[]successor](c, "next")}
+	c.noteFileName("value", "for the records of that file, write gen.file(%s)")
+	if c.has("key") {
+		st.key = new(c.entityKey())
+	}
+	if max(st.after.A, st.after.B) > plan.MaxDuration {
+		c.reject("after", "must be at most "+plan.FormatDuration(plan.MaxDuration), "", `after = "2s"`)
+	}
+	return st, nil
+}
+
+// entityKey returns the call's key, and rejects one that could differ between the records of an entity.
+func (c *call) entityKey() plan.Key {
+	key := arg[plan.Key](c, "key")
+	if key.Value == nil || !key.Value.FixedPerEntity() {
+		c.reject("key", "must be the same in all records of an entity: build it from the fields of gen.entity(…)", "",
+			`order = gen.entity({"id": gen.uuid()}), and then key = order["id"]`)
+	}
+	return key
+}
+
+func buildLifecycle(c *call) (any, error) {
+	var steps []step
+	for _, r := range c.rest {
+		steps = append(steps, r.(*built).value.(step))
+	}
+	if len(steps) == 0 || len(steps) > plan.MaxSteps {
+		c.reject("", fmt.Sprintf("needs 1 to %d steps", plan.MaxSteps), "", c.table.Example)
+		return nil, nil
+	}
+	key, graph := c.entityKey(), c.connectSteps(steps)
+	if len(c.problems) > 0 || c.broken {
+		return nil, nil
+	}
+
+	// Each step becomes a produce flow of its own, with the lifecycle's producer settings.
+	flows := make([]plan.Produce, len(steps))
+	for i, st := range steps {
+		p := plan.Produce{
+			Topic: st.topic, Pos: st.pos, Step: graph[i], Value: st.value, Key: *cmp.Or(st.key, &key), Headers: st.headers,
+			Producers: arg[int](c, "producers"), Acks: "all", Compression: arg[string](c, "compression"),
+			Linger: time.Duration(arg[units.Dur](c, "linger")), BatchBytes: int(arg[units.Size](c, "batch")),
+			ClientID: arg[string](c, "client_id"), Hash: c.hash(),
+		}
+		flows[i] = p.Clone()
+	}
+
+	// Only the first step has a rate: it begins the entities, and the others follow from it.
+	flows[0].Weight = arg[float64](c, "weight")
+	if c.has("rate") {
+		setRate(c, &flows[0], arg[units.Rate](c, "rate"))
+	}
+
+	numberFields(flows)
+	c.checkStepKeys(flows)
+	for i := range flows {
+		c.completeStep(&flows[i])
+	}
+	return flow{steps: flows}, nil
+}
+
+// rejectStep reports a problem at an argument of a step(…), rather than at the lifecycle that revealed it.
+func (c *call) rejectStep(p plan.Problem) {
+	p.Message = "step: " + p.Message
+	c.s.reportProblem(p)
+	c.broken = true
+}
+
+// connectSteps resolves the names of the successors, and rejects a graph that entities cannot pass through.
+func (c *call) connectSteps(steps []step) []*plan.Step {
+	var names []string
+	for _, st := range steps {
+		if slices.Contains(names, st.name) {
+			c.rejectStep(plan.Problem{Pos: st.pos, Arg: "name", Message: fmt.Sprintf("the lifecycle already has a step %q", st.name)})
+		}
+		names = append(names, st.name)
+	}
+	if steps[0].after.Kind != "" {
+		c.rejectStep(plan.Problem{Pos: steps[0].pos, Arg: "after",
+			Message: "the first step has no previous step to wait for: the rate decides when entities begin"})
+	}
+	graph := make([]*plan.Step, len(steps))
+	for i, st := range steps {
+		graph[i] = &plan.Step{Name: st.name, Index: i, After: st.after, Next: c.branches(st, names)}
+	}
+	if c.broken {
+		return nil
+	}
+
+	reached := plan.Reachable(graph, 0)
+	for i := 1; i < len(steps); i++ {
+		if !reached[i] {
+			c.rejectStep(plan.Problem{Pos: steps[i].pos, Arg: "name",
+				Message: fmt.Sprintf("no entity reaches %q: name it in the next of an earlier step", names[i]),
+				Example: fmt.Sprintf("step(%q, …, next = %q)", names[i-1], names[i])})
+			return nil
+		}
+	}
+	if !plan.PredictSteps(graph) {
+		c.reject("", fmt.Sprintf("an entity would never end, or take more than %d steps on average: give each loop a way out",
+			plan.MaxMeanSteps), "", `next = {"click": 80, None: 20}`)
+	}
+	return graph
+}
+
+// branches returns a step's successors that have a weight.
+func (c *call) branches(st step, names []string) (list []plan.Branch) {
+	sum := 0.0
+	for _, next := range st.next {
+		sum += next.weight
+	}
+	for _, next := range st.next {
+		to := slices.Index(names, next.name)
+		switch {
+		case next.name == "":
+			to = plan.End
+		case to < 0:
+			c.rejectStep(plan.Problem{Pos: st.pos, Arg: "next", Wrong: next.name, Among: names,
+				Message: fmt.Sprintf("the lifecycle has no step %q; it has %s", next.name, diag.Clip(fmt.Sprintf("%q", names), 200))})
+		case to == 0:
+			c.rejectStep(plan.Problem{Pos: st.pos, Arg: "next",
+				Message: fmt.Sprintf("%q begins an entity, so it cannot follow a step: repeat a later step instead", next.name)})
+		}
+		list = append(list, plan.Branch{To: to, Probability: next.weight / sum})
+	}
+	return list
+}
+
+// numberFields numbers the entity's fields from 1, and lists them all in the first step, which draws them.
+func numberFields(flows []plan.Produce) {
+	numbers := map[int]int{}
+	var fields []*plan.Value
+	for i := range flows {
+		flows[i].Walk(func(v *plan.Value) {
+			if v.Entity != 0 && numbers[v.Entity] == 0 {
+				fields = append(fields, v)
+				numbers[v.Entity] = len(fields)
+			}
+			v.Entity = numbers[v.Entity]
+		})
+	}
+	for _, v := range fields {
+		flows[0].Step.Fields = append(flows[0].Step.Fields, *v)
+	}
+}
+
+// checkStepKeys rejects different keys on one topic, which would spread an entity over its partitions.
+func (c *call) checkStepKeys(flows []plan.Produce) {
+	text := func(p *plan.Produce) string {
+		data, _ := json.Marshal(p.Key) // cannot fail: plans are JSON
+		return string(data)
+	}
+	for i := range flows {
+		p := &flows[i]
+		first := &flows[slices.IndexFunc(flows, func(o plan.Produce) bool { return o.Topic.Name == p.Topic.Name })]
+		if text(p) != text(first) {
+			c.rejectStep(plan.Problem{Pos: p.Pos, Arg: "key", Message: fmt.Sprintf(
+				"%q and %q write to topic %q with different keys, so their order would be lost: give them the same key",
+				first.Step.Name, p.Step.Name, p.Topic.Name)})
+		}
+	}
+}
+
+// completeStep completes a step like a produce flow. Problems with its records belong to the step(…).
+func (c *call) completeStep(p *plan.Produce) {
+	before := len(c.problems)
+	c.completeProducer(p)
+	for _, found := range c.problems[before:] {
+		c.rejectStep(plan.Problem{Pos: p.Pos, Arg: found.param, Message: found.msg, Example: found.example})
+	}
+	c.problems = c.problems[:before]
+}
+
+// unlinkSteps makes each record of a step draw its own gen.shared values. A link pairs the nth records of flows, and
+// those of two steps belong to different entities.
+func unlinkSteps(c *call, s *plan.Scenario) {
+	linked := map[int]bool{}
+	for i := range s.Produce {
+		if s.Produce[i].Step == nil {
+			s.Produce[i].Walk(func(v *plan.Value) { linked[v.Link] = v.Link != 0 && v.Entity == 0 })
+		}
+	}
+	for i := range s.Produce {
+		p, conflict := &s.Produce[i], false
+		if p.Step == nil {
+			continue
+		}
+		p.Walk(func(v *plan.Value) { conflict, v.Link = conflict || linked[v.Link], 0 })
+		if conflict {
+			c.rejectStep(plan.Problem{Pos: p.Pos, Message: "a step cannot have a gen.shared(…) in common with a produce(…): " +
+				"make that flow a step too, and use gen.entity(…)"})
+		}
+	}
+}
