@@ -75,6 +75,7 @@ func TestEachKindOfRule(t *testing.T) {
 
 		{"broker/internal/tier/x.go", m + "broker/internal/server/api", "the layer tier is below server"},
 		{"broker/internal/tier/x_test.go", m + "broker/internal/server/api", ""},
+		{"loadscript/internal/report/x.go", m + "loadscript/internal/output", "the layer report is below output"},
 		{"broker/internal/newplace/x.go", m + "broker/internal/base/clock", "add the new folder"},
 
 		{"engine/internal/compact/x.go", m + "engine/disk", "only pure packages"},

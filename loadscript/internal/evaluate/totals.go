@@ -180,7 +180,7 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(t.Handed)
 	}
 	w := ev.schedule.Clip(ev.schedule.Measured())
-	t.OfferedRate, t.HandedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, measure.SentRate, w)
+	t.OfferedRate, t.HandedRate = ev.offeredRate(r, w), ev.rate(r, measure.SentRate, w)
 	t.AckedRate, t.ConsumeRate = ev.rate(r, "produce.rate", w), ev.rate(r, "consume.rate", w)
 	if ev.metrics.Process != nil {
 		t.ProcessRate = ev.rate(r, "process.rate", w)
@@ -189,7 +189,7 @@ func (ev *Evaluator) Totals(r *report.Scenario) {
 		w, st := ev.schedule.Clip(ev.schedule.Stage(i)), &r.Stages[i]
 		whole := ev.schedule.Clip(workload.Window{From: time.Duration(st.StartNs), To: time.Duration(st.EndNs)})
 		st.StartNs, st.EndNs = int64(whole.From), int64(whole.To)
-		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), ev.rate(r, "produce.rate", w)
+		st.OfferedRate, st.AckedRate = ev.offeredRate(r, w), ev.rate(r, "produce.rate", w)
 		st.ConsumeRate = ev.rate(r, "consume.rate", w)
 	}
 	ev.watchedTotals(r)
@@ -250,4 +250,16 @@ func curve(metric, stage string, h *hist.Histogram) report.Curve {
 		c.Points = append(c.Points, report.CurvePoint{Inverse: 1 / (1 - p.Quantile), ValueNs: int64(p.Value)})
 	}
 	return c
+}
+
+// offeredRate returns the mean planned rate over the part of w that the run reached.
+func (ev *Evaluator) offeredRate(r *report.Scenario, w workload.Window) float64 {
+	if n := len(r.Series); n > 0 {
+		w.To = min(w.To, time.Duration(r.Series[n-1].TNs))
+	}
+	if w.To <= w.From {
+		return 0
+	}
+	c := ev.schedule
+	return (c.Plan.Due(w.To) - c.Plan.Due(w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
 }

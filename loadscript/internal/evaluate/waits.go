@@ -60,7 +60,7 @@ func (d *diagnosis) lowOffer() string {
 		return ""
 	}
 	w := d.ev.schedule.Clip(period(d.ev.schedule, t))
-	offered := d.ev.schedule.OfferedRate(d.result, w)
+	offered := d.ev.offeredRate(d.result, w)
 	if t.Topic != "" {
 		offered = d.ev.schedule.TopicRate(t.Topic, w)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Schedule holds the stages that a scenario follows. It starts as the plan's stages; an executor, a warm-up or an
@@ -121,17 +120,6 @@ func (c *Schedule) Clip(w Window) Window {
 		w.From, w.To = min(w.From, c.StoppedAt), min(w.To, c.StoppedAt)
 	}
 	return w
-}
-
-// OfferedRate returns the mean planned rate over the part of w that the run reached.
-func (c *Schedule) OfferedRate(r *report.Scenario, w Window) float64 {
-	if n := len(r.Series); n > 0 {
-		w.To = min(w.To, time.Duration(r.Series[n-1].TNs))
-	}
-	if w.To <= w.From {
-		return 0
-	}
-	return (c.Plan.Due(w.To) - c.Plan.Due(w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
 }
 
 // TopicRate returns the mean planned rate of a topic over w, or 0 if an executor drives the load.
