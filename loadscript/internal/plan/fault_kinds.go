@@ -59,7 +59,7 @@ type faultKind struct {
 
 // Limits of StreamBus's failpoints.
 const (
-	maxDiskDelay = time.Hour                 // per write
+	MaxDiskDelay = time.Hour                 // per write
 	maxSkew      = 10 * 365 * 24 * time.Hour // in either direction
 )
 
@@ -122,16 +122,21 @@ var faultKinds = map[string]faultKind{
 	FaultSlowDisk: {
 		scope: OnFailpoint,
 		needs: "failpoints inject the delay; other brokers need a delaying block device under the data directory, which requires root",
-		check: func(f *Fault) (arg, message, example string) {
-			if f.Delay == 0 || f.Delay > maxDiskDelay {
-				message = fmt.Sprintf("delay %s: must be above 0s and at most %s", FormatDuration(f.Delay), FormatDuration(maxDiskDelay))
+		check: checkSlowDisk,
+		params: func(f *Fault) []string {
+			if f.Pause > 0 {
+				return []string{"pauses of " + FormatDuration(f.Pause) + " in every " + FormatDuration(f.Period)}
 			}
-			return "delay", message, `delay = "200ms"`
+			return []string{FormatDuration(f.Delay)}
 		},
-		params: func(f *Fault) []string { return []string{FormatDuration(f.Delay)} },
-		detail: func(f *Fault) string { return "each write and flush takes " + FormatDuration(f.Delay) + " longer" },
+		detail: func(f *Fault) string {
+			if f.Pause > 0 {
+				return "each disk pauses for " + FormatDuration(f.Pause) + " in every " + FormatDuration(f.Period)
+			}
+			return "each write and flush takes " + FormatDuration(f.Delay) + " longer"
+		},
 		// A response may wait for five writes and flushes: the previous group commit, its mark, and its own.
-		delay: func(f *Fault) time.Duration { return 5 * f.Delay / 4 },
+		delay: func(f *Fault) time.Duration { return (5*f.Delay + f.Pause) / 4 },
 	},
 	FaultDiskFull: {
 		scope:  OnFailpoint,
@@ -186,6 +191,22 @@ var faultKinds = map[string]faultKind{
 		params: func(f *Fault) []string { return wordIf(f.Group != "", "group "+f.Group) },
 	},
 	FaultRandom: {scope: OnChoices, instant: true},
+}
+
+func checkSlowDisk(f *Fault) (arg, message, example string) {
+	const pauses = `pause = "100ms", period = "6s"`
+	switch paused := f.Pause != 0 || f.Period != 0; {
+	case !paused && (f.Delay == 0 || f.Delay > MaxDiskDelay):
+		message = fmt.Sprintf("needs a delay above 0s and at most %s, or pause and period", FormatDuration(MaxDiskDelay))
+		return "delay", message, `delay = "200ms"`
+	case paused && f.Delay != 0:
+		return "delay", "takes either delay or pause: use two faults to combine them", pauses
+	case paused && (f.Pause <= 0 || f.Pause > MaxDiskDelay):
+		return "pause", "needs a pause above 0s and at most " + FormatDuration(MaxDiskDelay), pauses
+	case paused && f.Period <= f.Pause:
+		return "period", "needs a period that is longer than the pause of " + FormatDuration(f.Pause), pauses
+	}
+	return "", "", ""
 }
 
 func wordIf(condition bool, word string) []string {

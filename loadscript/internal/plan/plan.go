@@ -462,6 +462,9 @@ type Fault struct {
 	// latency: added per direction; slow_disk: added per write and flush
 	Delay  time.Duration `json:"delay_ns,omitempty"`
 	Jitter time.Duration `json:"jitter_ns,omitempty"` // latency: uniform, plus or minus
+	// slow_disk, instead of Delay: each target's disk stops for Pause in every Period
+	Pause  time.Duration `json:"pause_ns,omitempty"`
+	Period time.Duration `json:"period_ns,omitempty"`
 	// packet_loss: fraction; simulated as TCP retransmission stalls
 	Loss        float64       `json:"loss,omitempty"`
 	Bandwidth   float64       `json:"bandwidth,omitempty"`       // bandwidth: bytes per second and direction

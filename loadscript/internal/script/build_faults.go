@@ -127,7 +127,13 @@ func buildFault(c *call) (any, error) {
 		case "metadata":
 			f.Metadata = arg[bool](c, p.Name)
 		case "delay":
-			f.Delay = c.positive("delay")
+			if c.has(p.Name) {
+				f.Delay = c.positive(p.Name)
+			}
+		case "pause":
+			f.Pause = time.Duration(arg[units.Dur](c, p.Name))
+		case "period":
+			f.Period = time.Duration(arg[units.Dur](c, p.Name))
 		case "jitter":
 			f.Jitter = time.Duration(arg[units.Dur](c, p.Name))
 		case "loss":

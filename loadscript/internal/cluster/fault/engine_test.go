@@ -213,6 +213,22 @@ func TestDamage(t *testing.T) {
 	`)
 }
 
+// The targets take turns, and the end of the fault cuts the last pause short.
+func TestDiskPauses(t *testing.T) {
+	expectLog(t, play(t, 30*s, nil, plan.Fault{Kind: "slow_disk", Targets: []plan.Target{{Kind: "brokers"}},
+		At: 10 * s, Pause: 2 * s, Period: 6 * s, Duration: 7 * s}), `
+		10s  slow_disk brokers() of "broker 1 (127.0.0.1:1), broker 2 (127.0.0.1:2)"; 
+		10s  disk (1h0m0s, full false) 127.0.0.1:1
+		12s  heal 127.0.0.1:1
+		13s  disk (1h0m0s, full false) 127.0.0.1:2
+		15s  heal 127.0.0.1:2
+		16s  disk (1h0m0s, full false) 127.0.0.1:1
+		17s  heal 127.0.0.1:1
+		17s  slow_disk brokers() is over: each disk pauses for 2s in every 6s; 21 writes and flushes were slow
+		17s  the end
+	`)
+}
+
 func TestDisksAndClocks(t *testing.T) {
 	brokers := []plan.Target{{Kind: "brokers"}}
 	expectLog(t, play(t, 75*s, nil,

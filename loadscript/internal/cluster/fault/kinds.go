@@ -16,18 +16,12 @@ var mechanisms = map[string]func(*activeFault, context.Context) error{
 	plan.FaultLatency:      (*activeFault).addLatency,
 	plan.FaultPacketLoss:   (*activeFault).shapeTraffic,
 	plan.FaultBandwidth:    (*activeFault).shapeTraffic,
+	plan.FaultSlowDisk:     (*activeFault).slowDisks,
 	plan.FaultCorruptDisk:  (*activeFault).corruptDisks,
 	plan.FaultRollbackDisk: (*activeFault).snapshotDisks,
 	plan.FaultRebalance:    (*activeFault).changeMembers,
 
 	plan.FaultRestartApplication: (*activeFault).restartApplication,
-	plan.FaultSlowDisk: failpoint{
-		set: func(ctx context.Context, c Control, addr string, f *plan.Fault) (heal, error) {
-			return c.Disk(ctx, addr, f.Delay, false)
-		},
-		effect:   "%s writes and flushes were slow",
-		noEffect: "nothing was written during the fault",
-	}.apply,
 	plan.FaultDiskFull: failpoint{
 		set: func(ctx context.Context, c Control, addr string, _ *plan.Fault) (heal, error) {
 			return c.Disk(ctx, addr, 0, true)
