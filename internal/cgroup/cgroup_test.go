@@ -1,4 +1,4 @@
-package measure
+package cgroup
 
 import (
 	"math"
@@ -6,7 +6,7 @@ import (
 	"testing/fstest"
 )
 
-func TestCgroupQuota(t *testing.T) {
+func TestCPUQuota(t *testing.T) {
 	t.Parallel()
 	const self, mount = "proc/self/cgroup", "sys/fs/cgroup/"
 	for name, c := range map[string]struct {
@@ -27,7 +27,7 @@ func TestCgroupQuota(t *testing.T) {
 		for path, text := range c.files {
 			root[path] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := cgroupQuota(root); got != c.want {
+		if got := CPUQuota(root); got != c.want {
 			t.Errorf("%s: %v cores, want %v", name, got, c.want)
 		}
 	}
