@@ -1,5 +1,5 @@
 // Command governor checks, sets and restores the CPU frequency governor for benchmarking. It is the command line of
-// bench/support/cpufreq and checks.Governor.
+// bench/support/cpufreq and checks.Power.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 const help = `governor checks and sets the CPU frequency governor for benchmarking.
 
 Usage:
-  governor [--json]            check only
+  governor [check] [--json]    check the governors, clock limits, turbo, idle states and the power source
   governor --set performance   set the governor of every CPU; the previous ones are saved in ` + cpufreq.DefaultSaved + `
   governor --restore           restore the governors from before the first --set
 
@@ -65,12 +65,18 @@ func parse(args []string) (c command, err error) {
 	f.BoolVar(&c.json, "json", false, "")
 	f.StringVar(&c.tree.Sys, "sys", "/sys", "")
 	f.StringVar(&c.tree.Saved, "state", cpufreq.DefaultSaved, "")
-	if err := f.Parse(args); err != nil {
-		return c, err
+	err = f.Parse(args)
+	check := err == nil && f.Arg(0) == "check"
+	if check {
+		err = f.Parse(f.Args()[1:])
 	}
 	switch {
+	case err != nil:
+		return c, err
+	case check && (c.set != "" || c.restore):
+		return c, errors.New("check changes nothing: leave it out to use --set or --restore")
 	case f.NArg() > 0:
-		return c, fmt.Errorf("%q: governor takes flags only; did you mean --set %s?", f.Arg(0), f.Arg(0))
+		return c, fmt.Errorf("%q: unknown argument; did you mean --set %s?", f.Arg(0), f.Arg(0))
 	case c.set != "" && c.restore:
 		return c, errors.New("--set and --restore are mutually exclusive")
 	}
@@ -93,8 +99,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(columns.Fit(stderr), "governor: %v\n", cpufreq.Explain(err, os.Args[0]+" "+strings.Join(args, " ")))
 		return exitFailure
 	}
-	state, err := c.tree.Read()
-	results := checks.Governor(state, err)
+	results := checks.Power(c.tree.Sys)
 	if c.json {
 		err = checks.JSON(stdout, results)
 	} else {

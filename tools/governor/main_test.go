@@ -87,7 +87,7 @@ func TestLargeMachineIsSummarized(t *testing.T) {
 }
 
 func TestJSON(t *testing.T) {
-	_, out, _ := governor("--json", "--sys", sys(t, "schedutil", "x"))
+	_, out, _ := governor("check", "--json", "--sys", sys(t, "schedutil", "x"))
 	var all []checks.Result
 	if err := json.Unmarshal([]byte(out), &all); err != nil {
 		t.Fatal(err)
@@ -121,6 +121,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		{[]string{"performance"}, exitUsage, "did you mean --set performance?"},
 		{[]string{"--set", "a", "--restore"}, exitUsage, "mutually exclusive"},
+		{[]string{"check", "--restore"}, exitUsage, "check changes nothing"},
 		{[]string{"--warp"}, exitUsage, "--help"},
 		{[]string{"--set", "performance", "--sys", sys(t, "", "")}, exitFailure, "no cpufreq"},
 		{[]string{"--set", "warp", "--sys", sys(t, "schedutil", "")}, exitFailure, "available: performance, powersave, schedutil"},

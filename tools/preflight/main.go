@@ -29,8 +29,9 @@ verdict. A check is fatal only if its failure would invalidate the results or pr
 settings, and it removes the file that it writes in --dir.
 
 Local checks (one second):
-  background CPU use, CPU steal, pressure (PSI), CPU governor, turbo, clock source, transparent huge pages, swap,
-  io_uring, and the limits on open files, locked memory and memory mappings.
+  background CPU use, CPU steal, pressure (PSI), CPU governor, turbo, deep idle states, battery power, CPU quota,
+  clock source, transparent huge pages, swap, io_uring, and the limits on open files, locked memory and
+  memory mappings.
 
 Flags:
   --dir DIR               the test's data directory (default: the current one). Checks the file system, mount options

@@ -13,6 +13,7 @@ package checks
 import (
 	"context"
 	"path/filepath"
+	"runtime"
 	"time"
 )
 
@@ -69,17 +70,17 @@ const QuickWindow = 250 * time.Millisecond
 
 // Quick runs the local checks that matter to every benchmark. It takes QuickWindow and writes nothing. Call it before
 // the load starts.
-func Quick(ctx context.Context) []Result {
-	s := system{root: "/"}
-	all := s.load(ctx, QuickWindow)
-	all = append(all, s.governor()...)
-	return append(all, s.clockSource(), s.hugePages(), s.swap())
+func Quick(ctx context.Context) []Result { return system{root: "/"}.quick(ctx, QuickWindow) }
+
+func (s system) quick(ctx context.Context, window time.Duration) []Result {
+	all := append(s.load(ctx, window), Power(s.path("sys"))...)
+	return append(all, s.cpuQuota(runtime.NumCPU()), s.clockSource(), s.hugePages(), s.swap())
 }
 
 // DataDir checks the file system that holds dir: its type, its mount options, and that need bytes are free. It writes
 // nothing.
 func DataDir(dir string, need int64) []Result {
-	space, _ := diskSpace(dir, need)
+	space, _ := DiskSpace(dir, need)
 	return append(system{root: "/"}.fileSystem(dir), space)
 }
 
@@ -95,9 +96,7 @@ func Run(ctx context.Context, o Options) []Result {
 		o.NeedSpace = 1 << 30
 	}
 	s := system{root: o.Root}
-	all := s.load(ctx, o.Window)
-	all = append(all, s.governor()...)
-	all = append(all, s.clockSource(), s.hugePages(), s.swap(), uring(), openFiles(), lockedMemory(), s.maps())
+	all := append(s.quick(ctx, o.Window), uring(), openFiles(), lockedMemory(), s.maps())
 	if o.Dir != "" {
 		all = append(all, s.fileSystem(o.Dir)...)
 		all = append(all, disk(ctx, o.Dir, o.NeedSpace, o.NeedWrite, o.Limits)...)

@@ -89,6 +89,13 @@ func TestKernelSettings(t *testing.T) {
 	}
 }
 
+func TestCPUQuota(t *testing.T) {
+	s := machine(t, map[string]string{"proc/self/cgroup": "0::/", "sys/fs/cgroup/cpu.max": "200000 100000"})
+	expect(t, s.cpuQuota(8), false, Warning, "2 cores")
+	expect(t, s.cpuQuota(2), true, Warning, "2 cores")
+	expect(t, machine(t, nil).cpuQuota(8), true, Warning, "none")
+}
+
 func TestGovernor(t *testing.T) {
 	on, off := true, false
 	for _, c := range []struct {
@@ -111,7 +118,7 @@ func TestGovernor(t *testing.T) {
 		{"adaptive", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "amd-pstate-epp"}}}, nil,
 			0, false, Warning, "powersave"},
 	} {
-		t.Run(c.name, func(t *testing.T) { expect(t, Governor(c.state, c.err)[c.at], c.passed, c.severity, c.current) })
+		t.Run(c.name, func(t *testing.T) { expect(t, frequency(c.state, c.err)[c.at], c.passed, c.severity, c.current) })
 	}
 }
 
@@ -131,6 +138,9 @@ func TestFileSystem(t *testing.T) {
 		"3 1 8:3 / /fast rw - xfs /dev/sdc rw,nobarrier",
 		"7 1 8:6 / /runner rw - ext4 /dev/sdf rw,nobarrier,data=writeback,journal_async_commit",
 		"6 1 8:5 / /unordered rw - ext4 /dev/sde rw,data=writeback",
+		"8 1 0:7 / /pod rw - overlay overlay rw,lowerdir=/l,volatile",
+		"9 1 0:8 / /newer rw - overlay overlay rw,fsync=volatile",
+		"10 1 0:6 / /layer rw - overlay overlay rw,lowerdir=/volatile",
 		"4 1 0:9 / /mem rw - tmpfs tmpfs rw",
 		"5 1 8:4 / /slow rw,sync - ext4 /dev/sdd rw,data=journal")
 	for _, c := range []struct {
@@ -144,6 +154,9 @@ func TestFileSystem(t *testing.T) {
 		{"/fast", true, false, Warning, "xfs on /fast"},
 		{"/runner", true, false, Warning, "ext4 on /runner"}, // GitHub's hosted runners
 		{"/unordered", true, false, Warning, "ext4 on /unordered"},
+		{"/pod", false, false, Warning, "overlay on /pod"},
+		{"/newer", false, false, Warning, "overlay on /newer"},
+		{"/layer", false, true, Warning, "overlay on /layer"},
 		{"/mem/x", false, true, Stop, "tmpfs on /mem"},
 		{"/slow", true, false, Warning, "ext4 on /slow"},
 	} {

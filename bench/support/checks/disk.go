@@ -33,8 +33,8 @@ const maxFlushLatency = 10 * time.Millisecond
 // A virtual disk that flushes faster than suspectFlush may be ignoring flushes.
 const suspectFlush = 100 * time.Microsecond
 
-// diskSpace checks the free space in dir. free is -1 if it is unknown.
-func diskSpace(dir string, need int64) (space Result, free int64) {
+// DiskSpace checks the free space in dir. free is -1 if it is unknown.
+func DiskSpace(dir string, need int64) (space Result, free int64) {
 	space = Result{Condition: "free disk space", Required: ">= " + humanize.Bytes(need), Severity: Stop}
 	free, err := freeSpace(dir)
 	if err != nil {
@@ -50,7 +50,7 @@ func diskSpace(dir string, need int64) (space Result, free int64) {
 
 // disk checks free space, flush latency and write throughput, and with limits, measures those of the volume.
 func disk(ctx context.Context, dir string, needSpace, needWrite int64, limits bool) []Result {
-	space, free := diskSpace(dir, needSpace)
+	space, free := DiskSpace(dir, needSpace)
 	all := []Result{space}
 	if free < 0 {
 		return all
@@ -162,21 +162,23 @@ func (s system) fileSystem(dir string) []Result {
 	default:
 		kind.Passed, kind.Do = false, "only ext4 and xfs are crash-tested; performance and behaviour after a power failure may differ"
 	}
-	options := Result{Condition: "mount options", Required: "flushes reach the disk", Severity: Warning, Passed: true}
-	var notable []string
+	options := Result{Condition: "mount options", Required: "flushes reach the disk", Severity: Warning}
+	var notable, advice []string
 	for _, o := range []map[string]string{m.Options, m.SuperOptions} {
 		for k, v := range o {
+			const unflushed = ": flushes do not reach the disk, so a power failure can lose acknowledged records, and results " +
+				"are comparable only on this mount"
 			switch {
-			case k == "nobarrier" || k == "barrier" && v == "0":
-				options.Passed = false
-				options.Do = "mount without nobarrier: flushes do not reach the disk, so a power failure can lose acknowledged " +
-					"records, and results are comparable only on this disk"
+			case k == "nobarrier" || (k == "barrier" && v == "0"):
+				advice = append(advice, "mount without nobarrier"+unflushed)
+			case k == "volatile" || (k == "fsync" && v == "volatile"):
+				advice = append(advice, "use a volume instead of the container's volatile overlay"+unflushed)
 			case k == "sync" || k == "dirsync":
-				options.Passed, options.Do = false, "mount without "+k+": it makes every write synchronous"
+				advice = append(advice, "mount without "+k+": it makes every write synchronous")
 			case k == "data" && v == "journal":
-				options.Passed, options.Do = false, "mount with data=ordered: data=journal writes every byte twice"
+				advice = append(advice, "mount with data=ordered: data=journal writes every byte twice")
 			case k == "data" && v == "writeback":
-				options.Passed, options.Do = false, "mount with data=ordered: after a power failure, data=writeback can expose stale bytes"
+				advice = append(advice, "mount with data=ordered: after a power failure, data=writeback can expose stale bytes")
 			case k != "noatime" && k != "relatime" && k != "discard":
 				continue
 			}
@@ -186,6 +188,8 @@ func (s system) fileSystem(dir string) []Result {
 			notable = append(notable, k)
 		}
 	}
+	slices.Sort(advice)
+	options.Passed, options.Do = len(advice) == 0, strings.Join(slices.Compact(advice), "; ")
 	slices.Sort(notable)
 	if options.Current = strings.Join(slices.Compact(notable), ","); options.Current == "" {
 		options.Current = "defaults"

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/streambus/streambus/bench/support/cpufreq"
+	"github.com/streambus/streambus/internal/cgroup"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/sleep"
 )
@@ -122,96 +121,19 @@ func (s system) pressure(what string) Result {
 	return r
 }
 
-func (s system) governor() []Result {
-	state, err := cpufreq.Tree{Sys: s.path("sys")}.Read()
-	return Governor(state, err)
-}
-
-// Governor evaluates the result of cpufreq.Tree.Read. Policies with the same governor and driver share a result.
-func Governor(s cpufreq.State, err error) []Result {
-	r := Result{Condition: "CPU governor", Required: "performance", Severity: Warning}
-	switch {
-	case err != nil:
-		r.Current, r.Severity, r.Do = err.Error(), Stop,
-			"cannot determine the CPU frequency policy: make /sys/devices/system/cpu/cpufreq readable"
-		return []Result{r}
-	case len(s.Policies) == 0:
-		r.Current, r.Passed = "no cpufreq (virtual machine or firmware-controlled)", true
-		return []Result{r}
+// cpuQuota checks that no cgroup throttles the process below the CPUs that it may run on.
+func (s system) cpuQuota(cpus int) Result {
+	r := Result{Condition: "CPU quota", Required: fmt.Sprintf("none, or >= %d cores", cpus), Current: "none", Severity: Warning}
+	quota := cgroup.CPUQuota(os.DirFS(s.root))
+	if !math.IsInf(quota, 1) {
+		r.Current = humanize.Number(quota) + " cores"
 	}
-	var all []Result
-	for rest := slices.Clone(s.Policies); len(rest) > 0; {
-		first := rest[0]
-		differs := func(p cpufreq.Policy) bool { return p.Governor != first.Governor || p.Driver != first.Driver }
-		all = append(all, governorOf(slices.DeleteFunc(slices.Clone(rest), differs)))
-		rest = slices.DeleteFunc(rest, func(p cpufreq.Policy) bool { return !differs(p) })
-	}
-	all = append(all, clockLimit(s.Policies)...)
-	if s.Boost != nil {
-		b := Result{Condition: "turbo", Required: "off, for comparable runs", Current: "off", Severity: Warning, Passed: !*s.Boost}
-		if *s.Boost {
-			b.Current = "on"
-			b.Do = "the CPU frequency varies with temperature: " + s.BoostOff
-		}
-		all = append(all, b)
-	}
-	return all
-}
-
-// governorOf checks policies that have the same governor and driver.
-func governorOf(same []cpufreq.Policy) Result {
-	p := same[0]
-	r := Result{Condition: "CPU governor, " + cpufreq.Names(same), Required: "performance", Current: p.Governor, Severity: Warning,
-		Passed: p.Governor == "performance"}
-	if p.Driver != "" {
-		r.Current += " (" + p.Driver + ")"
-	}
+	r.Passed = quota >= float64(cpus)
 	if !r.Passed {
-		r.Do = "sudo " + governorProgram() + " --set performance, and --restore afterwards"
-		// With the pstate drivers, "powersave" scales with load. With all others it pins the lowest frequency.
-		if p.Governor == "powersave" && !strings.HasPrefix(p.Driver, "intel_pstate") && !strings.HasPrefix(p.Driver, "amd-pstate-epp") {
-			r.Severity = Stop
-			r.Do = "the CPUs are pinned to their lowest frequency: " + r.Do
-		}
+		r.Do = "the kernel pauses all threads when the quota is spent, which shows as tail latency: " +
+			"remove the CPU limit, or pin the container to cores instead, as with --cpuset-cpus"
 	}
 	return r
-}
-
-// governorProgram returns the path of the governor command. A checkout, an archive and a package all have it beside
-// the running program, but not in sudo's PATH.
-func governorProgram() string {
-	if self, err := os.Executable(); err == nil {
-		if path, err := exec.LookPath(filepath.Join(filepath.Dir(self), "governor")); err == nil {
-			return path
-		}
-	}
-	return "bin/governor"
-}
-
-// clockLimit returns one result for all policies that are capped below their hardware's maximum, if there are any.
-func clockLimit(policies []cpufreq.Policy) []Result {
-	var capped []cpufreq.Policy
-	var limits, maxima []int64
-	for _, p := range policies {
-		if p.MaxKHz > 0 && p.MaxKHz < p.HardwareMaxKHz {
-			capped, limits, maxima = append(capped, p), append(limits, p.MaxKHz), append(maxima, p.HardwareMaxKHz)
-		}
-	}
-	if len(capped) == 0 {
-		return nil
-	}
-	return []Result{{Condition: "CPU clock limit, " + cpufreq.Names(capped), Required: megahertz(maxima),
-		Current: megahertz(limits), Severity: Warning,
-		Do: "for p in /sys/devices/system/cpu/cpufreq/policy*; do sudo tee $p/scaling_max_freq <$p/cpuinfo_max_freq; done"}}
-}
-
-// megahertz formats the range of some frequencies.
-func megahertz(kHz []int64) string {
-	lo, hi := slices.Min(kHz)/1000, slices.Max(kHz)/1000
-	if lo == hi {
-		return fmt.Sprintf("%d MHz", lo)
-	}
-	return fmt.Sprintf("%d to %d MHz", lo, hi)
 }
 
 // fastClocks are the clock sources that can be read without a system call.

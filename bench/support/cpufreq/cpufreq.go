@@ -12,7 +12,8 @@
 // The kernel documents the files in Documentation/admin-guide/pm/cpufreq.rst and intel_pstate.rst. Under
 // devices/system/cpu they are:
 //
-//	cpufreq/policy*/         scaling_{driver,governor,available_governors,max_freq}, affected_cpus, cpuinfo_max_freq
+//	cpufreq/policy*/         scaling_{driver,governor,available_governors,max_freq}, affected_cpus, cpuinfo_max_freq,
+//	                         and with some drivers scaling_available_frequencies or base_frequency
 //	cpufreq/boost            1 on, 0 off
 //	intel_pstate/no_turbo    1 off, 0 on; intel_pstate has no boost file
 package cpufreq
@@ -55,7 +56,7 @@ type Policy struct {
 	Governor       string   `json:"governor"`
 	Available      []string `json:"available"`
 	MaxKHz         int64    `json:"max_khz"`          // the governor's upper limit; 0 if unknown
-	HardwareMaxKHz int64    `json:"hardware_max_khz"` // the hardware's maximum; 0 if unknown
+	HardwareMaxKHz int64    `json:"hardware_max_khz"` // the limit on a machine that nobody has capped; 0 if unknown
 }
 
 // State is the result of Read.
@@ -85,7 +86,7 @@ func (t Tree) Read() (State, error) {
 	for _, dir := range slices.DeleteFunc(dirs, offline) {
 		p := Policy{Name: filepath.Base(dir), CPUs: line(dir, "affected_cpus"), Driver: line(dir, "scaling_driver"),
 			Available: strings.Fields(line(dir, "scaling_available_governors")),
-			MaxKHz:    kHz(dir, "scaling_max_freq"), HardwareMaxKHz: kHz(dir, "cpuinfo_max_freq")}
+			MaxKHz:    kHz(dir, "scaling_max_freq"), HardwareMaxKHz: t.uncappedKHz(dir)}
 		b, err := readFile(filepath.Join(dir, "scaling_governor"))
 		if err != nil {
 			return s, fmt.Errorf("read governor of %s: %w", p.Name, err)
@@ -102,6 +103,30 @@ func (t Tree) Read() (State, error) {
 		s.Boost, s.BoostOff = &on, "echo 0 | sudo tee "+filepath.Join(t.cpu("cpufreq"), "boost")
 	}
 	return s, nil
+}
+
+// uncappedKHz returns the clock that a policy must be able to reach. It leaves out turbo where the driver tells it apart,
+// because cpuinfo_max_freq may be a turbo clock that scaling_max_freq never shows.
+func (t Tree) uncappedKHz(dir string) int64 {
+	var steps []int64
+	for step := range strings.FieldsSeq(line(dir, "scaling_available_frequencies")) {
+		n, _ := strconv.ParseInt(step, 10, 64) // 0 if it is no number
+		steps = append(steps, n)
+	}
+	base := kHz(dir, "base_frequency")
+	switch {
+	case len(steps) > 0:
+		// acpi-cpufreq has a table of clocks. On Intel CPUs, a last step of 1 MHz stands for turbo.
+		highest := slices.Max(steps)
+		if slices.Contains(steps, highest-1000) {
+			return highest - 1000
+		}
+		return highest
+	case base > 0 || line(t.cpu("intel_pstate"), "no_turbo") == "1":
+		// Before Linux 6.10, intel_pstate keeps the turbo clock in cpuinfo_max_freq while turbo is off.
+		return base
+	}
+	return kHz(dir, "cpuinfo_max_freq")
 }
 
 // readFile reads a sysfs file. Tests replace it, because no ordinary file fails with EBUSY.
