@@ -46,6 +46,7 @@ type plan struct {
 	settleTime    time.Duration
 	sweepFlags    string // for loadscript sweep, separated by spaces
 	sweepDir      string
+	table         string // the file for all rows of the load release
 }
 
 // only reports whether the run consists of one load.
@@ -90,6 +91,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	loads := f.String("loads", strings.Join(all, ","), "loads to run; there are also "+strings.Join(optional, ", "))
 	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
 	f.StringVar(&p.sweepDir, "out", "bin/benchmarks/sweep", "directory for the chart and the reports of the sweep")
+	f.StringVar(&p.table, "table", "", "`file` for the figures of all rows of the load release")
 	baselineLoads := f.String("baseline-loads", "mixed", "sustained loads that -baseline runs")
 	bin := f.String("bin", "bin", "directory with streambus, loadscript and peers-kafka (or set KAFKA_JARS)")
 	if err := f.Parse(args); err != nil {

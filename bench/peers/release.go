@@ -61,7 +61,7 @@ func (s *suite) compareGrid(out io.Writer, measure func(side string, l load) (fi
 	if names == nil {
 		return fmt.Errorf("no load matches %q: their names are like %q", &s.cells, gridLoad(gridRates[0], gridPartitions[0]).name)
 	}
-	gate := regression.Gate{Alpha: regression.DefaultAlpha}
+	gate := regression.Gate{Alpha: regression.DefaultAlpha, Table: s.table}
 	err := gate.Run(names, s.count, s.limit, func(round int, names []string) error {
 		for _, name := range names {
 			s.progress("%s, round %d of at least %d", name, round+1, s.count)

@@ -38,8 +38,8 @@ func TestTheGridNamesRegressions(t *testing.T) {
 			}
 			return got.of(l), nil
 		})
-		first := strings.Contains(strings.Split(out.String(), "\n")[1], "200 partitions at 100 MB/s, p50")
-		if others := runs[gridLoad(100, 16).name]; !errors.Is(err, c.want) || first != (err != nil) || others != 8 || len(runs) != 1+2*3 {
+		named := strings.Contains(out.String(), "\n200 partitions at 100 MB/s, p50-sec is worse")
+		if others := runs[gridLoad(100, 16).name]; !errors.Is(err, c.want) || named != errors.Is(err, regression.ErrWorse) || others != 8 || len(runs) != 1+2*3 {
 			t.Errorf("%v: want %v, got %v, %d rounds of a decided cell, and\n%s", c.p50, c.want, err, others, &out)
 		}
 	}

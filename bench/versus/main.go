@@ -1,7 +1,7 @@
 // Versus compares this source tree with a baseline, and fails unless it can exclude a regression.
 //
 //	go run ./bench/versus -keep bin/baseline           build this tree there, run it and save the results
-//	go run ./bench/versus -base bin/baseline -out DIR  compare that build with this tree: DIR/base.txt, DIR/new.txt
+//	go run ./bench/versus -base bin/baseline -out DIR  compare that build with this tree: DIR/{base,new,verdicts}.txt
 //
 // The two builds run each benchmark back to back, so that background noise affects both samples of a pair. Package
 // regression decides which benchmarks to repeat.
@@ -141,7 +141,7 @@ func (o *options) compare(ctx context.Context, base, next, dir string, out io.Wr
 			return err
 		}
 	}
-	gate := regression.Gate{Alpha: regression.DefaultAlpha, Removed: o.removed}
+	gate := regression.Gate{Alpha: regression.DefaultAlpha, Removed: o.removed, Table: filepath.Join(dir, "verdicts.txt")}
 	var announced time.Time
 	err = gate.Run(gate.Match(sides[0].found, sides[1].found), o.count, o.limit, func(round int, names []string) (err error) {
 		if time.Since(announced) > 5*time.Second {

@@ -147,7 +147,7 @@ func (s *side) run(ctx context.Context, pkg, pattern, benchtime string) ([]byte,
 	defer func() { _ = os.RemoveAll(tmp) }()
 	var stderr bytes.Buffer
 	cmd := command.New(ctx, program, "-test.run", "^$", "-test.bench", pattern, "-test.benchtime", benchtime, "-test.benchmem")
-	cmd.Dir, cmd.Env, cmd.Stderr = tmp, append(os.Environ(), "TMPDIR="+tmp), &stderr
+	cmd.Dir, cmd.Env, cmd.Stderr = tmp, append(os.Environ(), "TMPDIR="+tmp, "GOTMPDIR="+tmp), &stderr
 	cmd.WaitDelay = 10 * time.Second
 	text, err := cmd.Output()
 	if err != nil {

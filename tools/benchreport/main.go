@@ -4,7 +4,7 @@
 //	benchreport summary FILE…                 the main figures and the targets, for a terminal
 //	benchreport plan -count N BASE            warns if N rounds cannot make a comparison conclusive
 //	benchreport docs                          docs/reference/benchmarks.md, from bench/results
-//	benchreport compare -margin 0.05 BASE NEW the interval and the verdict of each change
+//	benchreport compare -margin 0.05 BASE NEW the regressions, and a verdict
 //
 // It does not run benchmarks; bench/record and bench/versus do. benchstat reads the same files.
 package main
@@ -35,9 +35,10 @@ Usage:
       Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
   benchreport docs [-results DIR] [-o DIR]
       Write the manual's benchmarks.md and the README's chart. Default: -results bench/results -o docs/reference.
-  benchreport compare [-margin 0.05] [-alpha 0.05] [-removed REGEXP] BASE NEW
+  benchreport compare [-margin 0.05] [-alpha 0.05] [-removed REGEXP] [-table FILE] BASE NEW
       Compare two files with several samples of each benchmark. -margin is the tolerated change, as a fraction.
       Each row gets a confidence interval at the level 1-alpha, and is worse, undecided, better or within the margin.
+      The output counts the rows, and ends with a sentence for each regression. -table saves all rows.
       -removed matches the benchmarks that NEW lacks on purpose.
 
 Exit code:
@@ -121,6 +122,7 @@ func run(args []string, out, errs io.Writer) error {
 		var g regression.Gate
 		margin := f.Float64("margin", 0.05, "tolerated change, as a fraction")
 		f.Float64Var(&g.Alpha, "alpha", regression.DefaultAlpha, "probability of a wrong verdict")
+		f.StringVar(&g.Table, "table", "", "file for the figures of all rows")
 		f.Func("detect", "has no effect", func(string) error {
 			_, err := fmt.Fprintln(errs, "benchreport: -detect has no effect: each row must exclude a regression beyond -margin")
 			return err

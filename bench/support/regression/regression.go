@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,6 +37,7 @@ const DefaultAlpha = 0.05
 type Gate struct {
 	Alpha   float64
 	Removed *regexp.Regexp // benchmarks that the new version lacks on purpose; may be nil
+	Table   string         // the file to which Report writes all rows; may be empty
 
 	rows      []*row
 	paired    bool
@@ -101,61 +104,68 @@ func (g *Gate) Run(names []string, count int, limit time.Duration, measure func(
 	}
 }
 
-// Report prints the rows, the regressions first, and the verdict. It returns ErrWorse if a row is worse, and otherwise
-// ErrUndecided if one is undecided or missing.
+// Report prints the number of rows with each verdict, and ends with a sentence for each regression, so that those stay
+// on the screen. It returns ErrWorse if a row is worse, and otherwise ErrUndecided if one is undecided or missing.
 func (g *Gate) Report(out io.Writer) error {
 	if len(g.rows) == 0 {
 		return errors.New("the two versions have no benchmark in common")
 	}
 	g.judge()
-	width, count := columns.Of(out), map[stats.Verdict]int{}
-	table := columns.Table{Right: []int{1, 2, 3, 4, 5, 6},
-		Header: []string{"benchmark", "base", "new", "change", fmt.Sprintf("%.4g%% interval", 100*(1-g.Alpha)), "margin", "n", "verdict"}}
+	byVerdict := map[stats.Verdict][]*row{}
+	for _, r := range g.rows {
+		byVerdict[r.Verdict] = append(byVerdict[r.Verdict], r)
+	}
 	var totals []string
+	var sorted []*row
 	for _, v := range stats.Verdicts {
-		for _, r := range g.rows {
-			if r.Verdict != v {
-				continue
-			}
-			count[v]++
-			// Most benchmarks never allocate, and their rows of zeros would fill the table.
-			if v != stats.Within || stats.Median(r.base)+stats.Median(r.next) > 0 {
-				table.Add(r.cells(width > 0)...)
-			}
-		}
-		totals = append(totals, fmt.Sprint(count[v], " ", v))
+		totals, sorted = append(totals, fmt.Sprint(len(byVerdict[v]), " ", v)), append(sorted, byVerdict[v]...)
 	}
-	lines := slices.Compact(slices.Sorted(slices.Values(g.unmatched)))
-	lines = append(lines, text.Plural(len(g.rows), "row")+": "+strings.Join(totals, ", "))
-	if hidden := len(g.rows) - len(table.Rows); hidden > 0 {
-		lines = append(lines, "not shown: "+text.Plural(hidden, "row")+" with 0 on both sides")
-	}
+
 	var failure error
 	verdict := "no regression beyond the margin"
 	switch {
-	case count[stats.Worse] > 0:
+	case byVerdict[stats.Worse] != nil:
 		verdict, failure = "CHANGED FOR THE WORSE", ErrWorse
 	case g.missing:
 		verdict, failure = "INCONCLUSIVE", fmt.Errorf("%w: if benchmarks were removed on purpose, match them with REMOVED=regexp", ErrUndecided)
-	case count[stats.Undecided] > 0:
+	case byVerdict[stats.Undecided] != nil:
 		verdict, failure = "INCONCLUSIVE", fmt.Errorf("%w: take more samples (COUNT, LIMIT), or use a quieter machine", ErrUndecided)
 	}
-	report := table.Render(width) + "\n"
-	for _, line := range append(lines, "verdict: "+verdict) {
-		report += columns.Wrap("", line, width)
+
+	lines := slices.Compact(slices.Sorted(slices.Values(g.unmatched)))
+	lines = append(lines, text.Plural(len(g.rows), "row")+": "+strings.Join(totals, ", "))
+	if g.Table != "" {
+		err := g.writeTable(sorted)
+		if err == nil {
+			lines = append(lines, "all rows are in "+g.Table)
+		}
+		failure = errors.Join(failure, err)
+	}
+	lines = append(lines, "verdict: "+verdict)
+	for _, r := range byVerdict[stats.Worse] {
+		lines = append(lines, fmt.Sprintf("%s %s is worse: it went from %s to %s, by %s (%s).",
+			r.name, r.unit, median(r.base), median(r.next), stats.Change(r.Ratio), r.Interval()))
+	}
+	var report string
+	for _, line := range lines {
+		report += columns.Wrap("", line, columns.Of(out))
 	}
 	_, err := io.WriteString(out, report)
 	return errors.Join(failure, err)
 }
 
-// cells formats the row. With wrap, the name gets spaces at which the table can break it.
-func (r *row) cells(wrap bool) []string {
-	name := r.name
-	if wrap {
-		name = strings.ReplaceAll(name, "/", " ")
+// writeTable saves the figures of the rows in g.Table.
+func (g *Gate) writeTable(rows []*row) error {
+	table := columns.Table{Right: []int{1, 2, 3, 4, 5, 6},
+		Header: []string{"benchmark", "base", "new", "change", fmt.Sprintf("%.4g%% interval", 100*(1-g.Alpha)), "margin", "n", "verdict"}}
+	for _, r := range rows {
+		table.Add(r.name+" "+r.unit, median(r.base), median(r.next), stats.Change(r.Ratio), r.Interval(),
+			fmt.Sprintf("%.4g%%", 100*r.metric.Margin), fmt.Sprint(min(len(r.base), len(r.next))), string(r.Verdict))
 	}
-	return []string{name + " " + r.unit, median(r.base), median(r.next), stats.Change(r.Ratio), r.Interval(),
-		fmt.Sprintf("%.4g%%", 100*r.metric.Margin), fmt.Sprint(min(len(r.base), len(r.next))), string(r.Verdict)}
+	if err := os.MkdirAll(filepath.Dir(g.Table), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(g.Table, []byte(table.Render(0)), 0o644)
 }
 
 // median formats the median as benchstat does. The latency of an overloaded broker is +Inf.

@@ -6,7 +6,10 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,6 +131,22 @@ func TestARegressionEndsTheRepeats(t *testing.T) {
 	}
 }
 
+func TestReportEndsWithTheRegressionsAndCountsTheRest(t *testing.T) {
+	g := Gate{Alpha: DefaultAlpha}
+	for i, next := range [][]float64{{20, 20}, {10, 10}, {5, 5}, {5, 20}, {30, 30}} {
+		g.Add(fmt.Sprint("B", i), "sec/op", stats.Metric{Margin: .05}, slices.Repeat([]float64{10}, 8), slices.Repeat(next, 4))
+	}
+	const want = `5 rows: 2 worse, 1 undecided, 1 better, 1 within margin
+verdict: CHANGED FOR THE WORSE
+B0 sec/op is worse: it went from 10.00 to 20.00, by +100.0% (+100.0% to +100.0%).
+B4 sec/op is worse: it went from 10.00 to 30.00, by +200.0% (+200.0% to +200.0%).
+`
+	var out strings.Builder
+	if err := g.Report(&out); !errors.Is(err, ErrWorse) || out.String() != want {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
 func TestGoBenchmarks(t *testing.T) {
 	parse := func(line string) Samples {
 		s, err := Parse([]byte(strings.Repeat("BenchmarkOther 1 1 ns/op\nBenchmark"+line+"\n", 8)), "test")
@@ -147,7 +166,7 @@ func TestGoBenchmarks(t *testing.T) {
 		{"A 1 10 ns/op 10 cpu-ns/op", "A 1 10 ns/op 12 cpu-ns/op", ErrWorse, "A cpu-sec/op"},
 		{"A 1 10 ns/op", "A 1 12 ns/op 10 cpu-ns/op", ErrWorse, "A sec/op"},
 		{"A 1 0 allocs/op", "A 1 1 allocs/op", ErrWorse, "A allocs/op"},
-		{"A 1 0 allocs/op 0 B/op", "A 1 0 allocs/op 3 B/op", nil, "not shown: 1 row"},
+		{"A 1 0 allocs/op 0 B/op", "A 1 0 allocs/op 3 B/op", nil, "3 within margin"},
 		{"A 1 100 B/op", "A 1 120 B/op", ErrWorse, "A B/op"},
 		{"A 1 9 MB/s 1 CPU-s/GB", "A 1 7 MB/s 1 CPU-s/GB", ErrWorse, "A B/s"},
 		{"A/rate=1 1 9 MB/s 1 CPU-s/GB", "A/rate=1 1 7 MB/s 1 CPU-s/GB", nil, "CPU-s/GB"},
@@ -158,10 +177,12 @@ func TestGoBenchmarks(t *testing.T) {
 		{"A 1 1 ns/op", "B 1 1 ns/op", ErrUndecided, "A is in the baseline only"},
 		{"Removed 1 1 ns/op", "B 1 1 ns/op", nil, "B is new"},
 	} {
-		g := Gate{Alpha: DefaultAlpha, Removed: regexp.MustCompile("^Removed$")}
+		g := Gate{Alpha: DefaultAlpha, Removed: regexp.MustCompile("^Removed$"), Table: filepath.Join(t.TempDir(), "rows.txt")}
 		g.AddBenchmarks(parse(c.base), parse(c.next), .05)
 		var out strings.Builder
-		if err := g.Report(&out); !errors.Is(err, c.want) || !strings.Contains(out.String(), c.says) {
+		err := g.Report(&out)
+		table, _ := os.ReadFile(g.Table) // without it, the text is missing
+		if !errors.Is(err, c.want) || !strings.Contains(out.String()+string(table), c.says) {
 			t.Errorf("%+v: %v\n%s", c, err, &out)
 		}
 	}
