@@ -11,6 +11,7 @@ benchmark-baseline: BENCHTIME ?= 300ms
 benchmark-baseline: COUNT ?= 8
 benchmark-baseline: ## save this commit's programs and results as the baseline for benchmark-compare, about 2 minutes; BENCH=regexp BASELINE=bin/baseline RECORD=1
 	@echo '== a baseline of this commit, in $(BASELINE)'
+	@$(CHECK_SPACE)
 	@$(VERSUS) -keep $(BASELINE)
 	@$(if $(RECORD),$(KEPT) -name baseline -exec -- cat $(BASELINE)/results.txt >/dev/null)
 	@$(SUMMARY) $(BASELINE)/results.txt
@@ -22,6 +23,7 @@ benchmark-compare: MARGIN ?= 0.05
 benchmark-compare: LIMIT ?= 10m
 benchmark-compare: ## paired runs of this tree and the baseline, up to 15 minutes; fails unless it excludes a regression; BENCH=regexp MARGIN=0.05 COUNT=8 LIMIT=10m REMOVED=regexp BASELINE=bin/baseline
 	@echo '== the baseline in $(BASELINE) against this tree, in paired rounds'
+	@$(CHECK_SPACE)
 	@$(if $(DETECT),echo 'DETECT has no effect: each row must exclude a regression beyond MARGIN')
 	@rm -f bin/compare/*.txt
 	@$(VERSUS) -base $(BASELINE) -out bin/compare -limit $(LIMIT) -margin $(MARGIN) $(if $(value REMOVED),-removed '$(value REMOVED)'); \
@@ -35,7 +37,8 @@ benchmark-release: LIMIT ?= 30m
 benchmark-release: MIB ?= 3200
 benchmark-release: build ## latency and CPU against the last release, over rates and partition counts after a heavy load, 30 to 60 minutes; fails unless it excludes a regression; RELEASE=commit BENCH=regexp BENCHTIME=500ms COUNT=8 LIMIT=30m MIB=3200 SETTLE=2.5s
 	@echo '== this tree against the release $(RELEASE), in interleaved rounds'
+	@$(CHECK_SPACE)
 	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && git archive $(RELEASE) | tar -x -C "$$src" && \
 		$(GO) build -C "$$src" -trimpath -tags $(TAGS) -ldflags=$(LDFLAGS) -o "$(CURDIR)/bin/streambus-release" ./broker/cmd/streambus
 	$(GO) build -C bench/peers -o "$(CURDIR)/bin/peers" .
-	@bin/peers -loads release -bench '$(value BENCH)' -baseline bin/streambus-release -round $(BENCHTIME) -count $(COUNT) -limit $(LIMIT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) none
+	@bin/peers -loads release -bench '$(value BENCH)' -baseline bin/streambus-release -table bin/compare/release.txt -round $(BENCHTIME) -count $(COUNT) -limit $(LIMIT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) none

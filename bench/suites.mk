@@ -7,14 +7,25 @@
 # of VOLUME_SIZE with VOLUME_FS. Its results stay apart from those of the machine's own disk.
 RESULTS ?= bin/benchmarks$(if $(VOLUME),/volume)
 ON_VOLUME := $(GO) run ./bench/volume -limits $(VOLUME) $(if $(VOLUME_SIZE),-size $(VOLUME_SIZE)) $(if $(VOLUME_FS),-fs $(VOLUME_FS))
+CHECK_SPACE = $(GO) run ./bench/record -space '$(NEED_SPACE)'
 SUMMARY := $(GO) run ./tools/benchreport summary
-KEPT := $(if $(VOLUME),$(ON_VOLUME) )$(GO) run ./bench/record $(if $(RAW),,-brief) -summary '$(SUMMARY) -pool $(RESULTS)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
+KEPT = $(if $(VOLUME),$(ON_VOLUME) )$(CHECK_SPACE) $(if $(RAW),,-brief) -summary '$(SUMMARY) -pool $(RESULTS)' -last $(RESULTS) $(if $(RECORD),-record$(if $(VOLUME), -dir bench/results/volume))
 CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$'
+
+# NEED_SPACE is the free space in TMPDIR without which a suite does not start. Its sizes add up, and the default is 1 GiB.
+benchmark-storage: NEED_SPACE ?= 4GiB $(or $(STREAMBUS_BENCH_GIB),1)GiB
+benchmark-client benchmark-load benchmark-baseline benchmark-compare: NEED_SPACE ?= 5GiB
+benchmark-loadscript benchmark-failover benchmark-degraded benchmark-share benchmark-codecs benchmark-tier: NEED_SPACE ?= 5GiB
+benchmark-sweep benchmark-scenarios: NEED_SPACE ?= 10GiB
+benchmark-peers benchmark-release: NEED_SPACE ?= 10GiB $(MIB)MiB
+benchmark benchmark-targets: NEED_SPACE ?= 25GB
+benchmark-replicated benchmark-tls: NEED_SPACE ?= 30GB
 
 ##@ Benchmarks
 .PHONY: benchmark
 benchmark: ## the storage, protocol, client and targets suites and a report, under 20 minutes; needs only Go; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, targets, and a report'
+	@$(CHECK_SPACE)
 	$(MAKE) benchmark-storage
 	sleep 20; $(MAKE) benchmark-protocol # The pause keeps a suite's load out of the next preflight check.
 	$(MAKE) benchmark-client

@@ -180,6 +180,7 @@ func run(t *testing.T, dir, script string, isolated bool, limit time.Duration) (
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "TMPDIR="+testenv.MemDir(t)) // for the brokers that loadscript starts
+	cmd.Env = append(cmd.Env, "NEED_SPACE=0")                   // The tests run only a few short cases of each suite.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if isolated {
 		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET

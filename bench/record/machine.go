@@ -32,7 +32,7 @@ func (c *configuration) set(key, value string) {
 func (c *configuration) value(key string) string { return field(c.String(), "# "+key) }
 
 // describe returns the commit, the machine and the disk that holds dir. Undetermined values are "unknown".
-func describe(ctx context.Context, dir string) *configuration {
+func describe(ctx context.Context, dir string, space int64) *configuration {
 	c := &configuration{}
 	name, changes := commit(ctx)
 	c.set("commit", name)
@@ -59,7 +59,7 @@ func describe(ctx context.Context, dir string) *configuration {
 	if !bare.Filling() {
 		c.set("page-cache", "not filled (FILL=0)")
 	}
-	c.set("preflight", preflight(append(checks.Quick(ctx), checks.DataDir(dir, 1<<30)...)))
+	c.set("preflight", preflight(append(checks.Quick(ctx), checks.DataDir(dir, space)...)))
 	return c
 }
 

@@ -3,10 +3,12 @@
 //
 //	go run ./bench/record -name storage [-record] [-durability fsync] -- <arguments of go test>
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
+//	go run ./bench/record -space 25GB
 //
 // Each suite's outputs for the current commit are saved in bin/benchmarks, for reports, even if it fails part-way. The
 // benchmarks get a temporary directory on a disk, which is removed afterwards; set TMPDIR to choose the disk to
-// measure. Use benchstat or tools/benchreport to evaluate the results.
+// measure. A suite does not start unless that disk has -space free; without a command, record checks only that.
+// Use benchstat or tools/benchreport to evaluate the results.
 package main
 
 import (
@@ -26,7 +28,9 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/bench/internal/command"
+	"github.com/streambus/streambus/bench/support/checks"
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/tempdir"
 )
 
@@ -47,6 +51,7 @@ type request struct {
 	list       bool   // the benchmarks can list themselves
 	program    bool   // command is not go test
 	summary    string // command that tabulates the saved output; may be empty
+	space      int64  // free bytes that the suite needs
 	command    []string
 }
 
@@ -62,8 +67,19 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	f.StringVar(&q.summary, "summary", "", "command to run at the end, with the saved output as its last argument")
 	f.BoolVar(&q.list, "list", false, "count the benchmarks first, in a run with BENCH_LIST=1")
 	f.BoolVar(&q.program, "exec", false, "the arguments are a program to run, not arguments of go test")
+	space := f.String("space", "", "free disk space that the suite needs, by default 1GiB; several sizes, separated by spaces, add up")
 	if err := f.Parse(args); err != nil {
 		return q, err
+	}
+	for size := range strings.FieldsSeq(cmp.Or(*space, "1GiB")) {
+		n, err := checks.ParseBytes(size)
+		if err != nil {
+			return q, fmt.Errorf("-space: %w", err)
+		}
+		q.space += n
+	}
+	if *space != "" && q.name == "" && f.NArg() == 0 {
+		return q, nil
 	}
 	if q.command = f.Args(); q.name == "" || strings.ContainsAny(q.name, "/ ") || len(q.command) == 0 {
 		return q, fmt.Errorf("want -name NAME (no slash, no space) and, after --, the arguments of go test")
@@ -82,7 +98,11 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-bench-")
+	parent := tempdir.OnDisk()
+	if err := requireSpace(parent, q.space); err != nil || q.command == nil {
+		return err
+	}
+	tmp, err := os.MkdirTemp(parent, "streambus-bench-")
 	if err != nil {
 		return err
 	}
@@ -91,7 +111,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
-	c := describe(ctx, tmp)
+	c := describe(ctx, tmp, q.space)
 	c.set("durability", q.durability)
 	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
@@ -102,7 +122,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		fmt.Fprint(errs, columns.Wrap("Preflight: ", c.value("preflight"), width))
 	}
 	both := io.MultiWriter(shown, &kept)
-	fmt.Fprintf(errs, "Running the %s suite in %s\n", q.name, filepath.Dir(tmp))
+	fmt.Fprintf(errs, "Running the %s suite in %s\n", q.name, parent)
 	if _, err := io.WriteString(both, c.String()); err != nil {
 		return err
 	}
@@ -112,6 +132,18 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		err = errors.Join(err, execute(ctx, append(strings.Fields(q.summary), q.lastFile()), tmp, out, errs))
 	}
 	return err
+}
+
+// requireSpace fails unless dir has need bytes free.
+func requireSpace(dir string, need int64) error {
+	if _, err := os.Stat(dir); err != nil {
+		return fmt.Errorf("%w; set TMPDIR to a directory on the disk to measure", err)
+	}
+	if r, _ := checks.DiskSpace(dir, need); !r.Passed {
+		return fmt.Errorf("the benchmarks need %s of free disk space, but %s has %s; free some, or set TMPDIR to a larger disk "+
+			"(or raise VOLUME_SIZE); if the selected cases need less, say so with NEED_SPACE=SIZE", humanize.Bytes(need), dir, r.Current)
+	}
+	return nil
 }
 
 // commandLine joins a command's arguments, and quotes those that contain spaces.
@@ -180,6 +212,10 @@ func (q *request) replaceLast(output []byte) error {
 
 // execute runs the benchmarks.
 func execute(ctx context.Context, args []string, tmp string, out, errs io.Writer) error {
+	// testing.TB.TempDir prefers GOTMPDIR to TMPDIR. Only the go command keeps it, since TMPDIR may be mounted noexec.
+	if len(args) > 1 && args[0] == "go" && args[1] == "test" {
+		args = slices.Insert(slices.Clone(args), 2, "-exec", "env GOTMPDIR=")
+	}
 	cmd := command.New(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "BENCH_ALL=1") // see testenv.Heavy
 	cmd.Stdout, cmd.Stderr = out, errs

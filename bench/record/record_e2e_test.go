@@ -73,14 +73,14 @@ func TestResultsBeforeAFailureAreKept(t *testing.T) {
 }
 
 func TestPreflightNamesAMemoryFileSystem(t *testing.T) {
-	c := describe(t.Context(), "/dev/shm")
+	c := describe(t.Context(), "/dev/shm", 0)
 	if strings.HasPrefix(c.value("filesystem"), "tmpfs") != strings.Contains(c.value("preflight"), "tmpfs") {
 		t.Errorf("the file system and the preflight checks disagree:\n%s", c)
 	}
 }
 
 func TestConfigurationFormat(t *testing.T) {
-	c := describe(context.Background(), t.TempDir())
+	c := describe(context.Background(), t.TempDir(), 0)
 	form := regexp.MustCompile(`^# [a-z][^\sA-Z]*: \S.*$`)
 	lines := strings.Split(strings.TrimSuffix(c.String(), "\n"), "\n")
 	for _, l := range lines {
@@ -92,5 +92,21 @@ func TestConfigurationFormat(t *testing.T) {
 		if c.value(key) == "" {
 			t.Errorf("no line for %s", key)
 		}
+	}
+}
+
+func TestBenchmarksWriteToTheNamedDirectoryWhateverGOTMPDIRIs(t *testing.T) {
+	named, source := t.TempDir(), filepath.Join(t.TempDir(), "a_test.go")
+	const text = `package a; import "testing"; func BenchmarkA(b *testing.B) { b.Log("data in", b.TempDir()) }`
+	if err := os.WriteFile(source, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOTMPDIR", t.TempDir())
+	t.Setenv("TMPDIR", named)
+	var out, errs bytes.Buffer
+	err := run(t.Context(), []string{"-name", "x", "-space", "0", "-last", t.TempDir(), "--",
+		"-vet=off", "-bench", ".", "-benchtime", "1x", source}, &out, &errs)
+	if err != nil || !strings.Contains(errs.String(), "suite in "+named+"\n") || !strings.Contains(out.String(), "data in "+named+"/") {
+		t.Errorf("%v\n%s%s", err, &errs, &out)
 	}
 }

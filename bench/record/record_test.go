@@ -89,3 +89,18 @@ func TestCommandLine(t *testing.T) {
 		t.Errorf("got %+v, %v", q, err)
 	}
 }
+
+func TestASuiteWithoutItsSpaceDoesNotStart(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	var out bytes.Buffer
+	for _, suite := range [][]string{nil, {"-name", "x", "-last", dir, "-exec", "--", "echo", "BenchmarkX 1"}} {
+		err := run(t.Context(), append([]string{"-space", "900TiB 99TiB"}, suite...), &out, &out)
+		if err == nil || !strings.Contains(err.Error(), "need 999") || !strings.Contains(err.Error(), dir) {
+			t.Errorf("%q: %v", suite, err)
+		}
+	}
+	if err := run(t.Context(), []string{"-space", "1"}, &out, &out); err != nil || out.Len() > 0 {
+		t.Errorf("%v, printed %q", err, &out)
+	}
+}
