@@ -29,7 +29,6 @@ func (e entry) placeholder() bool { return int64(e.value) == -1 }
 // crash.
 type log struct {
 	start, flushed, end batch.Offset
-	sending             batch.Offset // the end of the batches that a leader is flushing and may send; 0: none
 	fence               batch.Epoch
 	entries             []entry
 	epochs              []epochStart
@@ -83,9 +82,6 @@ func (l *log) EpochBefore(end batch.Offset) batch.Epoch {
 	return batch.NoEpoch
 }
 
-// sendable models engine.Log.ReadableEnd.
-func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
-
 // append appends records as a leader.
 func (l *log) append(epoch batch.Epoch, records int, value uint64) (entry, error) {
 	if epoch < l.fence {
@@ -125,7 +121,7 @@ func (l *log) truncate(to batch.Offset) {
 		to = min(to, l.entries[n].base)
 	}
 	l.entries = l.entries[:n:n]
-	l.end, l.flushed, l.sending, l.truncations = to, to, 0, l.truncations+1
+	l.end, l.flushed, l.truncations = to, to, l.truncations+1
 	l.high, l.cleaned, l.unconfirmed = min(l.high, to), min(l.cleaned, to), min(l.unconfirmed, to)
 	l.start = min(l.start, to) // the start may be inside the removed batch
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
@@ -166,7 +162,7 @@ func (l *log) trim(to batch.Offset) {
 // crash keeps the flushed batches, and up to more of the unflushed ones.
 func (l *log) crash(more int) {
 	n := min(l.find(l.flushed)+more, len(l.entries))
-	l.fence, l.sending = 0, 0
+	l.fence = 0
 	if n > 0 {
 		l.end = max(l.entries[n-1].next, l.flushed)
 	} else {

@@ -24,6 +24,7 @@ type replica struct {
 
 	fetcher        *fetcher // nil unless it is fetched
 	readers        []awaited
+	sendable       batch.Offset // the end of the last append that woke the followers
 	announcedStart batch.Offset // the log start offset last announced to followers
 	reportedStart  batch.Offset // the log start offset last reported to the leader
 
@@ -92,6 +93,14 @@ func (r *replica) announceLogStart() {
 		r.announcedStart = r.log.start
 		r.wakeReaders(math.MaxInt64)
 	}
+}
+
+// readableEnd models engine.Log.ReadableEnd.
+func (r *replica) readableEnd() batch.Offset {
+	if r.failed {
+		return r.log.flushed
+	}
+	return r.log.end
 }
 
 func (r *replica) compacted() bool { return r.p.w.workloadOf(r.at) == keyedRecords }
@@ -168,6 +177,10 @@ func (r *replica) step(e partition.Event) {
 		r.proposed = nil
 	}
 	r.role = r.core.Role()
+	switch e.(type) {
+	case partition.Truncated, partition.Restarted:
+		r.sendable = 0
+	}
 	r.check()
 	if fx.Resign || fx.Fail {
 		r.failWaiters()
@@ -292,6 +305,8 @@ func (r *replica) await(epoch batch.Epoch, e entry, all bool, done func(e entry,
 	ready, lost := r.core.AckStatus(epoch, e.next, all)
 	if !lost {
 		r.core.Step(partition.Appended{End: e.next})
+		r.sendable = max(r.sendable, e.next)
+		r.wakeReaders(e.next)
 	}
 	q := &r.local
 	if all {
@@ -324,7 +339,7 @@ func (r *replica) flush() {
 		}
 		if r.p.n.diskFailed {
 			r.p.w.cover(flushFails, !r.failed && len(r.replicated(r.log.flushed)) > 0)
-			r.failed, r.log.sending = true, 0
+			r.failed = true
 			r.step(partition.Failed{})
 			return
 		}
@@ -333,10 +348,6 @@ func (r *replica) flush() {
 		}
 		r.flush()
 	})
-	if r.role.Leads() && !r.failed && !r.p.w.chance(10) { // the engine's cache may be full
-		r.log.sending = end
-		r.wakeReaders(end)
-	}
 }
 
 func (r *replica) wrote(end batch.Offset) {

@@ -104,7 +104,7 @@ func (f *fetchSession) Read(r *replica, epoch batch.Epoch, from batch.Offset, ma
 	}
 	var out []byte
 	next := from
-	for _, e := range r.log.read(from, r.log.sendable(), 1+w.rng.IntN(5)) { // a read ends with its segment
+	for _, e := range r.log.read(from, r.readableEnd(), 1+w.rng.IntN(5)) { // a read ends with its segment
 		b := w.encode(e)
 		if len(out) > 0 && len(out)+len(b) > maxBytes {
 			break
@@ -154,7 +154,7 @@ func (f *fetchSession) RecordFetch(r *replica, at partition.Position, eligible p
 }
 
 func (f *fetchSession) Await(r *replica, from batch.Offset) {
-	if r.Err() == nil && r.role.Leads() && r.log.sendable() <= from {
+	if r.Err() == nil && r.role.Leads() && max(r.sendable, r.log.flushed) <= from {
 		r.register(&f.reader, from)
 	} else {
 		f.reader.markReady(r)

@@ -4,6 +4,7 @@ import "regexp"
 
 const (
 	core             = "broker/internal/replicas/partition/core.go"
+	commitRule       = "broker/internal/replicas/partition/commit.go"
 	inflightCore     = "broker/internal/replicas/inflight/inflight.go"
 	demotion         = "broker/internal/replicas/partition/demotion.go"
 	position         = "broker/internal/replicas/partition/position.go"
@@ -46,7 +47,7 @@ var plantedGeneral = []bug{
 	{"followers report unflushed records", []edit{
 		{position, "end := log.FlushedEnd()", "end := log.EndOffset()"},
 		{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"},
-		{fetcherCore, " && !r.AwaitFlush(r.unflushed[n]) {", " {"},
+		{fetcherCore, " && !r.AwaitFlush(r.unflushed[n].end) {", " {"},
 	}},
 	{"a follower below the leader's epoch start joins the ISR (KAFKA-7128)", []edit{{core, "|| f.end < c.start ||", "||"}}},
 	{"a quickly restarted leader keeps its epoch", restartKeepsEpoch},
@@ -54,13 +55,13 @@ var plantedGeneral = []bug{
 		"	c.scheduleRealignment(r, func() error {\n		return p.Truncate(p.Role().Epoch, partition.Diverged{Epoch: -1, End: p.HighWatermark()})\n	})\n}\n\n// Remove",
 	}}},
 	{"the leader does not wait for a pending ISR member",
-		[]edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
+		[]edit{{commitRule, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
 	{"a timed-out ISR change counts as rejected (KIP-497)",
 		[]edit{{core, "c.proposed = nil\n		if changed {", "c.proposed, c.maybeInISR = nil, nil\n		if changed {"}}},
 	{"the end offset of an epoch is ignored (KIP-279)", []edit{{position, "(epoch < f.LastEpoch || end < f.End)", "epoch < f.LastEpoch"}}},
 	{"the high watermark advances below min ISR (KIP-966)",
-		[]edit{{core, "case !c.role.HasMinISR() && !c.role.fullISR():", "case false:"},
-			{core, "if !c.role.HasMinISR() {", "if false {"}}},
+		[]edit{{commitRule, "case !c.role.HasMinISR() && !c.role.fullISR():", "case false:"},
+			{commitRule, "if !c.role.HasMinISR() {", "if false {"}}},
 	{"a lower min ISR applies while the ELR is not empty", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
 	{"the controller accepts ISR changes with a stale partition epoch",
 		[]edit{{"broker/internal/cluster/decisions/alter.go", " || at.PartitionEpoch != p.PartitionEpoch:", ":"}}},
@@ -75,7 +76,7 @@ var plantedGeneral = []bug{
 		[]edit{{fetcherCore, "if !r.AwaitFlush(end) {", "if true {"}}},
 	{"a follower does not stop fetching when its leader changes",
 		[]edit{{reconcileReplica, "applied after it.\n			if !r.StopFetching() {", "applied after it.\n			if false {"}}},
-	{"the high watermark ignores the leader's own flush", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
+	{"the high watermark ignores the leader's own flush", []edit{{commitRule, "flushed: c.flushed,", "flushed: c.end,"}}},
 	{"a leader acknowledges locally while its transfer may still commit (KAFKA-20554)",
 		[]edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
 	{"the controller accepts an expired leadership transfer",
@@ -132,7 +133,7 @@ var plantedCorruption = []bug{
 	{"a corrupt leader keeps its leadership", []edit{{repairCore, "if s.failures == 0 && now.Sub(s.found) < patchGrace {", "if true {"}}},
 	{"a corrupt range is never patched", []edit{{repairCore, "if !d.Offline && s.patch.start(now) {", "if false {"}}},
 	{"a follower appends batches without verifying them", []edit{{receive, "err = b.Check()", "_ = b.Check()"}}},
-	{"the leader stops waiting for a full follower that is still in the ISR", []edit{{core,
+	{"the leader stops waiting for a full follower that is still in the ISR", []edit{{commitRule,
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 		"case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
@@ -198,7 +199,7 @@ var plantedForceQuorum = []bug{
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
 var plantedPipelining = []bug{
 	{"the high watermark counts only the followers' flushes",
-		[]edit{{core, "	end := c.flushed\n", "	end := max(c.flushed, c.end)\n"}}},
+		[]edit{{commitRule, "flushed: c.flushed,", "flushed: max(c.flushed, c.end),"}}},
 	{"a follower ahead of the leader's flush counts as diverged", []edit{
 		{position, "log.EpochEnd(f.LastEpoch)\n", "log.EpochEnd(f.LastEpoch)\n		end = min(end, log.FlushedEnd())\n"},
 		{position, "own := f.LastEpoch == r.Epoch &&", "own := false &&"},
@@ -214,7 +215,7 @@ var plantedPipelining = []bug{
 // plantedBursts are bugs that show when partitions are idle between writes.
 var plantedBursts = []bug{
 	{"idle time counts as replica lag", []edit{{core, "if f.atEnd || f.end >= end {", "if f.end >= end && f.fetchedAt.Equal(now) {"}}},
-	{"a partial acknowledgement sets the lag clock back", []edit{{core, " && f.fetchedAt.After(f.caughtUp) {", " {"}}},
+	{"a partial acknowledgement sets the lag clock back", []edit{{core, "if f.milestone.at.After(f.caughtUp) {", "if true {"}}},
 }
 
 // plantedFull are bugs that show when disks stay full.
@@ -227,13 +228,13 @@ var plantedFull = []bug{
 
 // plantedDemotion are bugs that show when brokers are demoted.
 var plantedDemotion = []bug{
-	{"the leader stops waiting for a demoted follower that is still in the ISR", []edit{{core,
+	{"the leader stops waiting for a demoted follower that is still in the ISR", []edit{{commitRule,
 		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 		"case c.demoted(b) || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
-	{"a demotion leaves one copy", []edit{{demotion, "max(c.role.effectiveMinISR(), minCopies)", "c.role.effectiveMinISR()"}}},
-	{"a demotion leaves one rack", []edit{{demotion, "len(racks) >= minRacks", "len(racks) >= 1"}}},
-	{"a reassignment waits for a demoted replica forever", []edit{{demotion, " || c.demotions.Awaited", ""}}},
+	{"a demotion leaves one copy", []edit{{commitRule, "max(c.role.effectiveMinISR(), minCopies)", "c.role.effectiveMinISR()"}}},
+	{"a demotion leaves one rack", []edit{{commitRule, "len(racks) >= minRacks", "len(racks) >= 1"}}},
+	{"a reassignment waits for a demoted replica forever", []edit{{demotion, " && !c.cluster.Awaited", ""}}},
 }
 
 const replicated = "broker/internal/replicas/partition/replicated.go"
