@@ -52,21 +52,19 @@ func (s *stretch) next() bool {
 	return n <= s.total
 }
 
-// bulkLoad is one run of a bulk load: Produce requests with acks=all, plus optional consumers and a small producer.
+// bulkLoad is one run of a bulk load: Produce requests with acks=all, plus an optional small producer.
 type bulkLoad struct {
 	shape
-	stretch   // in requests
-	topic     string
-	limit     time.Duration // if positive, run sends no more after it, and lowers total; not with consumers
-	bulk      []*producer
-	small     []*producer // the connections of the small producer
-	consumers []*consumer
+	stretch // in requests
+	topic   string
+	limit   time.Duration // if positive, run sends no more after it, and lowers total
+	bulk    []*producer
+	small   []*producer // the connections of the small producer
 	connections
 
 	// Results of run.
 	elapsed         time.Duration // from the first measured request to the last acknowledgement
 	acks, smallAcks []time.Duration
-	lag             int64 // bytes that the slowest consumer had not yet read at that time
 }
 
 // producer is one connection of a bulk load, with its latencies.
@@ -127,13 +125,6 @@ func newBulkLoad(ctx context.Context, b *broker, l load, burst, bytes int64) (_ 
 			return nil, err
 		}
 		f.bulk = append(f.bulk, p)
-	}
-	for range l.consumers {
-		c, err := f.dial(b.Addr)
-		if err != nil {
-			return nil, err
-		}
-		f.consumers = append(f.consumers, &consumer{Consumer: harness.NewConsumer(topic, 0, l.partitions, 1<<20), conn: c})
 	}
 	if l.small > 0 {
 		if topic, err = b.topic(ctx, 1); err != nil {
@@ -221,7 +212,7 @@ func (f *bulkLoad) throughput() float64 {
 	return float64((f.total-f.unmeasured)*f.requestRecords()*valueBytes) / 1e6 / f.elapsed.Seconds()
 }
 
-// run returns when every batch is acknowledged and consumed. The first error closes all connections.
+// run returns when every batch is acknowledged. The first error closes all connections.
 func (f *bulkLoad) run(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -235,16 +226,13 @@ func (f *bulkLoad) run(ctx context.Context) error {
 		})
 	}
 	var over atomic.Bool
-	records, begin := f.total*f.requestRecords(), time.Now()
+	begin := time.Now()
 	closedLoop := func() (time.Time, bool) {
 		expired := f.limit > 0 && time.Since(begin) > f.limit && f.sent.Load() > 0
 		return time.Now(), !expired && f.next()
 	}
 	for _, p := range f.bulk {
 		start(&bulk, func() error { return p.run(closedLoop) })
-	}
-	for _, c := range f.consumers {
-		start(&extra, func() error { return c.run(records) })
 	}
 	if len(f.small) > 0 {
 		due := make(chan time.Time)
@@ -257,9 +245,6 @@ func (f *bulkLoad) run(ctx context.Context) error {
 	f.elapsed = time.Since(f.began)
 	f.total = min(f.total, f.sent.Load())
 	over.Store(true)
-	for _, c := range f.consumers {
-		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)
-	}
 	extra.Wait()
 	for _, p := range f.bulk {
 		f.acks = append(f.acks, p.acks...)

@@ -16,7 +16,6 @@
 //	steady.go      latency at a steady rate, with rolls and retention, and the floor that the disk sets for it
 //	catchup.go     a consumer that reads a backlog from the disk
 //	memory.go      resident memory after a bulk load and when idle
-//	history.go     changing loads on one broker, against a new broker for each
 //	codecs.go      the CPU cost of compressed batches; it runs only if -loads names it
 //	sweep.go       latency against throughput, drawn by `loadscript sweep`; it runs only if -loads names it
 //	replicated.go  three brokers against three Kafka nodes; it runs only as -loads replicated
@@ -40,7 +39,7 @@
 // # Method
 //
 // A bulk load sends prebuilt requests with acks=all to 16 partitions, over 16 connections with 5 requests in flight each.
-// Unless it has consumers, the side kafka-flush stops sending after six times -round (flushing.go).
+// The side kafka-flush stops sending after six times -round (flushing.go).
 //
 // Both brokers absorb a burst faster than they can write it back: StreamBus in its commit log, and Kafka in the page cache.
 // A bulk load that begins on an idle broker therefore reports "burst". The loads named sustained first send -burst, and

@@ -92,7 +92,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
 	f.StringVar(&p.sweepDir, "out", "bin/benchmarks/sweep", "directory for the chart and the reports of the sweep")
 	f.StringVar(&p.table, "table", "", "`file` for the figures of all rows of the load release")
-	baselineLoads := f.String("baseline-loads", "mixed", "sustained loads that -baseline runs")
+	baselineLoads := f.String("baseline-loads", "stock", "sustained loads that -baseline runs")
 	bin := f.String("bin", "bin", "directory with streambus, loadscript and peers-kafka (or set KAFKA_JARS)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(known, ", "))
 		}
 	}
-	for _, name := range []string{shortLoads, javaLoad, codecsLoad, sweepLoad, scenariosLoad} {
+	for _, name := range []string{shortLoads, codecsLoad, sweepLoad, scenariosLoad} {
 		if p.tls && slices.Contains(p.loads, name) {
 			return nil, fmt.Errorf("the load %s does not support -tls: select others with -loads", name)
 		}
@@ -118,8 +118,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	if slices.Contains(p.loads, releaseLoad) && (len(p.loads) > 1 || p.baseline == "") {
 		return nil, errors.New("the load release compares two builds: run it without other loads, and name the older build with -baseline")
 	}
-	if slices.Contains(p.baselineLoads, historyLoad) || slices.Contains(p.baselineLoads, codecsLoad) {
-		return nil, errors.New("the loads history and codecs have no baseline: select the other build with -bin")
+	if slices.Contains(p.baselineLoads, codecsLoad) {
+		return nil, errors.New("the load codecs has no baseline: select the other build with -bin")
 	}
 	for _, name := range p.peers {
 		if name != "kafka" && name != "nats" && name != "none" {
@@ -133,9 +133,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 			fmt.Fprintf(errs, "skipping Kafka: %v\n", err)
 			p.peers = []string{"nats"}
 		}
-		if slices.Equal(p.loads, all) {
-			fmt.Fprintln(errs, "skipping Kafka's perf tools and the load", javaLoad)
-			p.loads = slices.DeleteFunc(p.loads, func(name string) bool { return name == javaLoad })
+		if slices.Contains(p.loads, shortLoads) {
+			fmt.Fprintln(errs, "skipping Kafka's perf tools")
 		}
 	}
 	var err error
@@ -241,7 +240,7 @@ func (p *plan) check(sides []side) error {
 			return fmt.Errorf("%w (make build)", err)
 		}
 	}
-	if slices.Contains(p.loads, javaLoad) || slices.ContainsFunc(sides, func(s side) bool { return s.name == "kafka" }) {
+	if slices.ContainsFunc(sides, func(s side) bool { return s.name == "kafka" }) {
 		return p.kafkaMissing()
 	}
 	return nil

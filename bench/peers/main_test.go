@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -73,7 +72,7 @@ func TestEachSideIsWarmedUp(t *testing.T) {
 func TestToolOutputIsParsed(t *testing.T) {
 	const output = "5 records sent, 1.0 records/sec (9.00 MB/sec), 7.83 ms avg latency\n200000 records sent, 50890.5 records/sec " +
 		"(49.70 MB/sec), 7.83 ms avg latency, 268.00 ms max latency, 3 ms 50th, 22 ms 95th, 61 ms 99th, 90 ms 99.9th.\n"
-	if r, err := parseProduced(output, 200_000); err != nil || r != (perfResult{50890.5, 61}) {
+	if r, err := parseProduced(output, 200_000); err != nil || r != 50890.5 {
 		t.Errorf("producer: %v, %v", r, err)
 	}
 	if _, err := parseProduced(output, 200_001); err == nil {
@@ -171,7 +170,7 @@ func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
 		"-loads 1MB kafka nats":             "streambus-fsync kafka",
 		"-loads replicated kafka":           "streambus-fsync kafka",
 		"-loads codecs none":                "streambus-fsync streambus-page-cache",
-		"-loads mixed -baseline older none": "streambus-fsync baseline",
+		"-loads stock -baseline older none": "streambus-fsync baseline",
 	} {
 		p, err := parse(strings.Fields(args), io.Discard)
 		if err != nil {
@@ -189,24 +188,20 @@ func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
 
 func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 	all := results{
-		streambus: {
-			{"burst/1MB": 100, "burst/tail": 90, "synced/64KB": 50, "disk-read/tail": 0, "small-p99/mixed": 5, "e2e-p99w/steady": 8},
-			{"burst/1MB": 200, "burst/tail": 140, "synced/64KB": 90, "disk-read/tail": 0, "small-p99/mixed": 5, "e2e-p99w/steady": 12},
-		},
-		"kafka":  {{"disk-read/tail": 0}, {"disk-read/tail": 2}},
-		device:   {{"synced/64KB": 100, "e2e-p50/steady": 1}, {"synced/64KB": 100, "e2e-p50/steady": 3}},
-		baseline: {{"small-p99/mixed": 10}, {"small-p99/mixed": 10}},
+		streambus: {{"synced/1MB": 50, "disk-read/catch-up": 0, "small-p99/stock": 5}, {"synced/1MB": 90, "burst/1MB": 200}},
+		"kafka":   {{"disk-read/catch-up": 0}},
+		device:    {{"synced/1MB": 200}, {"synced/1MB": 100}},
+		baseline:  {{"small-p99/stock": 10}},
 	}
 	var out bytes.Buffer
 	if err := reportSustained(&out, all, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"load=tail/measure=retained-ratio/better=more/peer=none\t1\t0.7 streambus\n",
-		"load=steady/measure=over-floor-ratio/better=less/peer=none\t1\t4 streambus\n",
-		"load=tail/measure=disk-read-MB/better=less/peer=kafka\t1\t0 streambus\t0 peer\n",
-		"load=64KB/measure=synced-MB_s/better=more/peer=device\t1\t90 streambus\t100 peer\t0.9 x-peer\n",
-		"load=mixed/measure=small-p99-us/better=less/peer=baseline\t1\t5 streambus\t10 peer\t0.5 x-peer\n",
+		"load=1MB/measure=burst-MB_s/better=more/peer=none\t1\t200 streambus\n",
+		"load=catch-up/measure=disk-read-MB/better=less/peer=kafka\t1\t0 streambus\t0 peer\n",
+		"load=1MB/measure=synced-MB_s/better=more/peer=device\t1\t90 streambus\t100 peer\t0.9 x-peer\n",
+		"load=stock/measure=small-p99-us/better=less/peer=baseline\t1\t5 streambus\t10 peer\t0.5 x-peer\n",
 	} {
 		if !strings.Contains(out.String(), "BenchmarkSustained/"+want) {
 			t.Errorf("no %q in\n%s", want, out.String())
@@ -246,18 +241,6 @@ func TestSustainedThroughputExcludesTheBurst(t *testing.T) {
 				t.Errorf("got %s MB/s, want %s: %v", got, want, err)
 			}
 		})
-	}
-}
-
-func TestEachHistoryLoadFollowsEachOther(t *testing.T) {
-	order, follows := slices.Concat(historyOrders...), map[[2]int]bool{}
-	for i, l := range order {
-		if next := order[(i+1)%len(order)]; next != l {
-			follows[[2]int{l, next}] = true
-		}
-	}
-	if n := len(historyLoads); len(follows) != n*(n-1) {
-		t.Errorf("the rounds have only these changes of load: %v", follows)
 	}
 }
 

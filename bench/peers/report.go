@@ -56,12 +56,12 @@ var shortMeasures = []struct {
 // sustainedMeasures lists the sustained loads' metrics in output order. Each load has a subset.
 var sustainedMeasures = []measure{
 	{"burst", "MB_s", "more"}, {"sustained", "MB_s", "more"},
-	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"consume", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
+	{"synced", "MB_s", "more"}, {"consume", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"},
 	{"ack-p99", "us", "less"}, {"delivered", "MB_s", "more"},
-	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
+	{"disk-read", "MB", "less"},
 	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
 	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},
-	{"e2e-p99w", "us", "less"}, {"e2e-p99.9", "us", "less"}, {"over-floor", "ratio", "less"},
+	{"e2e-p99w", "us", "less"}, {"e2e-p99.9", "us", "less"},
 	{"RSS-loaded", "MB", "less"}, {"RSS-idle", "MB", "less"}, {"ISR", "replicas", "more"},
 }
 
@@ -87,9 +87,8 @@ func reportShort(out io.Writer, all results) error {
 // metric. The family Unflushed compares StreamBus and Kafka when neither flushes, and Stall attributes each side's worst
 // request.
 func reportSustained(out io.Writer, all results, tls bool) error {
-	all.derive()
 	var text strings.Builder
-	for _, l := range slices.Concat(loads, historyLoads, replicatedLoads) {
+	for _, l := range slices.Concat(loads, replicatedLoads) {
 		name := l.name
 		if tls {
 			name += "-tls"
@@ -98,7 +97,7 @@ func reportSustained(out io.Writer, all results, tls bool) error {
 			if l.sustained && m.name == "synced" { // it would include the burst
 				continue
 			}
-			for _, c := range compareAll(all, streambus, []string{"kafka", kafkaFlush, device, bareSide, baseline, newBroker}, m.name+"/"+l.name) {
+			for _, c := range compareAll(all, streambus, []string{"kafka", kafkaFlush, device, bareSide, baseline}, m.name+"/"+l.name) {
 				fmt.Fprintf(&text, "BenchmarkSustained/load=%s/measure=%s-%s/better=%s/peer=%s\t%s\n",
 					name, m.name, m.unit, m.better, c.peer, c.line)
 			}
@@ -121,25 +120,6 @@ func reportSustained(out io.Writer, all results, tls bool) error {
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
-}
-
-// derive adds the metrics that relate two measurements of a round.
-func (r results) derive() {
-	for side, rounds := range r {
-		for round, got := range rounds {
-			if with, without := got["burst/tail"], got["burst/"+tailReference]; with > 0 && without > 0 {
-				got["retained/tail"] = with / without
-			}
-			if side == device || round >= len(r[device]) {
-				continue
-			}
-			for _, l := range loads {
-				if tail, floor := got["e2e-p99w/"+l.name], r[device][round]["e2e-p50/"+l.name]; tail > 0 && floor > 0 {
-					got["over-floor/"+l.name] = tail / floor
-				}
-			}
-		}
-	}
 }
 
 // comparison is the formatted result of one round of a metric against one peer.

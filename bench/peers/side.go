@@ -27,14 +27,13 @@ func (x *side) commands() ([]harness.Command, error) {
 	return []harness.Command{x.command}, nil
 }
 
-// Names of special sides. The device and the bare server have no process, and newBroker has a process for each load.
+// Names of special sides. The device and the bare server have no process.
 const (
 	streambus = "streambus-fsync"
 	pageCache = "streambus-page-cache"
 	baseline  = "baseline"
 	device    = "device"
 	bareSide  = "bare-server"
-	newBroker = "new"
 )
 
 // paths holds the locations of the programs, relative to the project root.

@@ -4,7 +4,6 @@ package main
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,19 +21,18 @@ func runTiny(t *testing.T, dir string, args ...string) string {
 	return out.String()
 }
 
-// TestSustainedLoads runs every sustained load that needs no Java at a tiny size, with StreamBus as its own baseline.
+// TestSustainedLoads runs every sustained load at a tiny size, with StreamBus as its own baseline.
 func TestSustainedLoads(t *testing.T) {
-	names := slices.DeleteFunc(loadNames(), func(name string) bool { return name == javaLoad })
-	out := runTiny(t, t.TempDir(), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(names, ","), "-round", "3ms", "-idle", "10ms")
+	out := runTiny(t, t.TempDir(), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(loadNames(), ","), "-round", "3ms", "-idle", "10ms")
 	for _, want := range []string{
-		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/",
-		"load=tail/measure=disk-read-MB/", "load=stock/measure=synced-MB_s/better=more/peer=bare-server",
-		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/",
+		"load=1MB/measure=synced-MB_s/", "load=1MB/measure=CPU-s_GB/",
+		"load=catch-up/measure=disk-read-MB/", "load=stock/measure=synced-MB_s/better=more/peer=bare-server",
+		"load=stock/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/",
 		"load=rate-10KiB/measure=e2e-p95-us/", "load=stock/measure=ack-p99-us/", "load=stock/measure=small-p50-us/",
 		"load=memory/measure=RSS-loaded-MB/", "load=memory/measure=RSS-idle-MB/",
-		"load=steady/measure=e2e-p99.9-us/better=less/peer=device", "load=steady/measure=over-floor-ratio/",
+		"load=steady/measure=e2e-p99.9-us/better=less/peer=device",
 		"load=steady-wide/measure=e2e-p99w-us/better=less/peer=device", "load=steady-wide/measure=cores-cores/",
-		"load=history-1KB/measure=burst-MB_s/better=more/peer=new", "load=catch-up/measure=consume-MB_s/",
+		"load=catch-up/measure=consume-MB_s/",
 		"load=sustained-stock/measure=sustained-MB_s/better=more/peer=device", "load=rate-1KiB/measure=e2e-p50-us/better=less/peer=bare-server",
 	} {
 		if !strings.Contains(out, "\nBenchmarkSustained/"+want) {

@@ -23,7 +23,6 @@ type load struct {
 	shape           // of a bulk or steady load
 	divisor   int64 // a bulk load produces -mib / divisor; 0 means 1
 	sustained bool  // a bulk load is measured only after -burst; otherwise it is itself a burst
-	consumers int   // each reads all partitions at the tail
 	// small is the number of connections of an additional producer of single records. Kafka serves one request of a
 	// connection at a time, so only with many connections is its latency free of that queue.
 	small int
@@ -41,12 +40,8 @@ const steadyRounds = 30
 
 // Names of loads that are run or reported in a way of their own.
 const (
-	tailReference = "1MB" // the load that "tail" is compared with
-	mixedLoad     = "mixed"
-	javaLoad      = "stock-java"
-	memoryLoad    = "memory"
-	catchUpLoad   = "catch-up"
-	historyLoad   = "history" // stands for historyLoads
+	memoryLoad  = "memory"
+	catchUpLoad = "catch-up"
 )
 
 var (
@@ -58,14 +53,9 @@ var (
 
 var loads = []load{
 	{name: "1MB", shape: largeBatches},
-	{name: "tail", shape: largeBatches, consumers: 2},
-	{name: "64KB", shape: mediumBatches},
-	{name: mixedLoad, shape: largeBatches, divisor: 2, small: 1},
 	{name: "stock", shape: stockBatches, small: 64},
 	{name: "sustained-1MB", shape: largeBatches, sustained: true},
-	{name: "sustained-64KB", shape: mediumBatches, sustained: true},
 	{name: "sustained-stock", shape: stockBatches, sustained: true},
-	{name: javaLoad, divisor: 2},
 	{name: catchUpLoad, shape: stockBatches, divisor: 2},
 	{name: "rate-1KiB", rate: harness.TargetRate, bytes: 1 << 10, rounds: steadyRounds},
 	{name: "rate-10KiB", rate: harness.TargetRate, bytes: 10 << 10, rounds: steadyRounds},
@@ -80,7 +70,7 @@ func loadNames() (names []string) {
 	for _, l := range loads {
 		names = append(names, l.name)
 	}
-	return append(names, historyLoad)
+	return names
 }
 
 // runs reports whether a side takes part in a load.
@@ -104,11 +94,7 @@ func (s *suite) sustained(ctx context.Context) error {
 	if err := s.warmSustained(ctx); err != nil {
 		return err
 	}
-	err := s.rounds(ctx, slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !s.runs(streambus, l) }))
-	if err == nil && slices.Contains(s.loads, historyLoad) {
-		return s.history(ctx)
-	}
-	return err
+	return s.rounds(ctx, slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !s.runs(streambus, l) }))
 }
 
 // rounds measures loads. In a round the limits come first, and then each load on all sides.
@@ -217,7 +203,7 @@ func (s *suite) limits(ctx context.Context, round int) error {
 
 // synced reports whether the load is about the cost of writing: it ends with a sync and is compared with the device.
 func (l load) synced() bool {
-	return l.records > 0 && l.mbps == 0 && l.consumers == 0 && !slices.Contains([]string{mixedLoad, memoryLoad, catchUpLoad}, l.name)
+	return l.records > 0 && l.mbps == 0 && l.name != memoryLoad && l.name != catchUpLoad
 }
 
 // measure runs a load on one side. A warm-up passes fewer bytes than -mib, which also shortens a load of fixed duration.
@@ -234,8 +220,6 @@ func (s *suite) measure(ctx context.Context, b *broker, l load, bytes int64) (fi
 		switch bytes /= max(l.divisor, 1); {
 		case s.clustered():
 			got, err = s.onCluster(ctx, b, l)
-		case l.name == javaLoad:
-			got, err = s.java(ctx, b, bytes)
 		case l.name == catchUpLoad:
 			got, err = s.catchUp(ctx, b, l, bytes)
 		case l.mbps > 0:
@@ -301,12 +285,8 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	defer f.close()
-	if b.name == kafkaFlush && l.consumers == 0 {
+	if b.name == kafkaFlush {
 		f.limit = flushingRounds * s.round
-	}
-	read, err := b.DiskRead()
-	if err != nil {
-		return nil, err
 	}
 	cost := s.startWriting()
 	_, cpu, err := harness.Timed(b.nodes, func() error { return f.run(ctx) })
@@ -318,12 +298,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 	if l.small > 0 {
 		got["small-p50"], got["small-p99"] = percentile(f.smallAcks, 50), percentile(f.smallAcks, 99)
 	}
-	switch {
-	case l.consumers > 0:
-		var after int64
-		after, err = b.DiskRead()
-		got["disk-read"], got["lag"] = float64(after-read)/1e6, float64(f.lag)/1e6
-	case l.synced():
+	if l.synced() {
 		err = cost.finish(got, mb, cpu)
 		got["synced"], got["ack-p99"] = mb/time.Since(cost.begin).Seconds(), percentile(f.acks, 99)
 		if b.name == kafkaFlush { // its batches are on disk when acknowledged; the small producer may take far longer
@@ -331,29 +306,6 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		}
 	}
 	return got, err
-}
-
-// java runs Kafka's own producer with its default settings, over the partitions of the stock load.
-func (s *suite) java(ctx context.Context, b *broker, bytes int64) (figures, error) {
-	topic, err := b.topic(ctx, stockBatches.partitions)
-	if err != nil {
-		return nil, err
-	}
-	payloads, err := writePayloads(b.Dir)
-	if err != nil {
-		return nil, err
-	}
-	var result perfResult
-	records, cost := int(bytes/valueBytes), s.startWriting()
-	_, cpu, err := harness.Timed(b.nodes, func() (err error) {
-		result, err = s.producerPerf(ctx, b.Addr, topic, records, "--payload-file", payloads)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	got := figures{"produce": result.recordsPerSecond * valueBytes / 1e6, "ack-p99": result.p99Ms * 1e3}
-	return got, cost.finish(got, float64(records)*valueBytes/1e6, cpu)
 }
 
 // writeCost is the state of the disk at the start of a load.

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	_ "embed"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -16,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/bench/support/regression"
@@ -41,56 +39,35 @@ func (p *paths) kafkaTool(ctx context.Context, main string, args ...string) (str
 var (
 	// 200000 records sent, 50890.585242 records/sec (49.70 MB/sec), 7.83 ms avg latency, 268.00 ms max latency, 3 ms
 	// 50th, 22 ms 95th, 61 ms 99th, … Progress lines have no percentiles.
-	produced = regexp.MustCompile(`(\d+) records sent, ([\d.]+) records/sec .* (\d+) ms 99th`)
+	produced = regexp.MustCompile(`(\d+) records sent, ([\d.]+) records/sec .* \d+ ms 99th`)
 	// start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms,
 	// fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec
 	consumed = regexp.MustCompile(`(?m)^\d{4}-[^,]+, [^,]+, ([\d.]+), ([\d.]+), (\d+), ([\d.]+), `)
 )
 
-// perfResult is the summary of producer-perf-test.
-type perfResult struct{ recordsPerSecond, p99Ms float64 }
-
-// producerPerf runs producer-perf-test at full speed, with the producer's default settings. payload holds the options
-// that select the values.
-func (p *paths) producerPerf(ctx context.Context, addr, topic string, records int, payload ...string) (perfResult, error) {
-	output, err := p.kafkaTool(ctx, "ProducerPerformance", append(payload, "--topic", topic, "--num-records",
-		strconv.Itoa(records), "--throughput", "-1", "--producer-props", "bootstrap.servers="+addr)...)
-	if err != nil {
-		return perfResult{}, err
-	}
-	return parseProduced(output, records)
-}
-
-func parseProduced(output string, records int) (r perfResult, err error) {
+// parseProduced returns the records per second in the output of producer-perf-test.
+func parseProduced(output string, records int) (float64, error) {
 	m := produced.FindStringSubmatch(output)
 	if m == nil || m[1] != strconv.Itoa(records) {
-		return r, fmt.Errorf("producer-perf-test did not send %d records: %.600s", records, output)
+		return 0, fmt.Errorf("producer-perf-test did not send %d records: %.600s", records, output)
 	}
-	if r.recordsPerSecond, err = strconv.ParseFloat(m[2], 64); err == nil {
-		r.p99Ms, err = strconv.ParseFloat(m[3], 64)
-	}
-	return r, err
-}
-
-// writePayloads writes a --payload-file of random values to dir. Without one, producer-perf-test draws a random number
-// for each byte, which takes CPU time from the broker.
-func writePayloads(dir string) (name string, err error) {
-	var text []byte
-	for range 1024 {
-		text = append(base64.StdEncoding.AppendEncode(text, bare.Payload(valueBytes/4*3)), '\n')
-	}
-	name = filepath.Join(dir, "payloads.txt")
-	return name, os.WriteFile(name, text, 0o600)
+	return strconv.ParseFloat(m[2], 64)
 }
 
 // perfTools runs producer-perf-test and consumer-perf-test and returns their MiB/s. The topic must be empty.
 func (p *paths) perfTools(ctx context.Context, addr, topic string, records int) (producer, consumer float64, err error) {
-	result, err := p.producerPerf(ctx, addr, topic, records, "--record-size", strconv.Itoa(recordBytes))
+	n := strconv.Itoa(records)
+	output, err := p.kafkaTool(ctx, "ProducerPerformance", "--record-size", strconv.Itoa(recordBytes), "--topic", topic,
+		"--num-records", n, "--throughput", "-1", "--producer-props", "bootstrap.servers="+addr)
 	if err != nil {
 		return 0, 0, err
 	}
-	producer, n := result.recordsPerSecond*recordBytes/(1<<20), strconv.Itoa(records)
-	output, err := p.kafkaTool(ctx, "ConsumerPerformance", "--topic", topic, "--bootstrap-server", addr, "--num-records",
+	perSecond, err := parseProduced(output, records)
+	if err != nil {
+		return 0, 0, err
+	}
+	producer = perSecond * recordBytes / (1 << 20)
+	output, err = p.kafkaTool(ctx, "ConsumerPerformance", "--topic", topic, "--bootstrap-server", addr, "--num-records",
 		n, "--timeout", "60000")
 	if err != nil {
 		return 0, 0, err
