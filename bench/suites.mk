@@ -117,7 +117,7 @@ benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/insta
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 105 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
+benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 80 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
 	sh bench/peers/install.sh
 	@$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(IDLE),-idle $(IDLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
@@ -185,7 +185,7 @@ benchmark-rules: ## the cost of ACLs: authorization, updates and metadata for 1,
 .PHONY: benchmark-report
 benchmark-report: ## bin/benchmarks/benchmarks.html and .md from this machine's last run of each suite; FROM=bench/results shows the recorded runs; RECORD=1 writes docs/reference/benchmarks.md too
 	@echo '== a report of the last run of each suite'
-	@$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(or $(FROM),$(RESULTS))/*.txt)
+	@$(GO) run ./tools/benchreport report -o $(RESULTS) $(wildcard $(addprefix $(or $(FROM),$(RESULTS))/,*.txt volume/*.txt))
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
 
 # The profile targets profile the benchmark BENCH, whose process has both the broker and its client.

@@ -62,14 +62,12 @@ func document(dir string) (*doc, error) {
 	d.paragraph("In each run, brokers and clients shared one machine: %s. Speed varies, so compare only figures of the same run. "+
 		"Each commit links to its result files.", machines(s))
 	d.paragraph("`make docs` generates this page, and `make benchmark-report FROM=bench/results` renders the full tables.")
-	required, stretch := checkTargets(s)
-	d.targets(required)
+	d.targets(checkTargets(s))
 	kafka, hardware := answers(s, volume)
 	d.answer(kafka)
 	d.sweep()
 	d.caveats(kafka)
 	d.answer(hardware)
-	d.stretchGoals(stretch)
 	d.sentences("Degraded brokers", "One broker of three has a fault, and producers use `acks=all` "+method("degraded-brokers")+".", degraded)
 	d.sentences("Features", "Each feature has a suite of its own "+method("features")+".", features)
 	d.preflight()
@@ -131,7 +129,6 @@ func (d *doc) answer(a answer) {
 type tableRow struct {
 	from  result
 	cells []string
-	ratio string // the unit of the ratio in its cells, if that is not x-peer
 }
 
 // table writes rows and their runs. If they come from several commits, each row names its own.

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -98,15 +99,51 @@ func record(t *testing.T, dir, file, date string, lines ...string) string {
 }
 
 func TestReportsAnswerTheQuestionsInOrder(t *testing.T) {
-	files, _ := filepath.Glob(recorded + "/*.txt") // the pattern is valid
-	_, html := reportsOf(t, files...)
-	pictures := regexp.MustCompile(`(?s)^[^<]*<section><h2>Are the targets met.*<svg.*StreamBus / Kafka.*<svg.*Latency percentiles.*<svg`)
-	if _, main, _ := strings.Cut(html, `<main class="wrap">`); !pictures.MatchString(strings.Split(main, "<table")[0]) {
-		t.Errorf("the report does not open with %s", pictures)
-	}
-	order := regexp.MustCompile(`(?s)Are the targets met.*compare with Kafka.*oth flushing.*How near is the hardware.*Stretch goals`)
+	_, html := reportsOf(t, recordedFiles()...)
+	order := regexp.MustCompile(`(?s)Are the targets met.*compare with Kafka.*oth flushing.*How near is the hardware`)
 	if !order.MatchString(html) || !order.MatchString(pageOf(t, recorded)) {
 		t.Errorf("the report or the page does not match %s", order)
+	}
+}
+
+func TestReportsOpenWithThreeChartsInRealUnits(t *testing.T) {
+	for pattern, other := range map[string]string{"*.txt": "Kafka", "volume/*-peers-*": "Kafka", "*-storage-*": "bare"} {
+		files, _ := filepath.Glob(recorded + "/" + pattern) // the patterns are valid
+		_, html := reportsOf(t, files...)
+		first, _, _ := strings.Cut(html, "</section>")
+		for _, each := range []string{"<svg", ">0</text>", colour("StreamBus"), colour(other)} {
+			if n := strings.Count(first, each); n != 3 {
+				t.Errorf("%s: the first section has %s %d times, want 3", pattern, each, n)
+			}
+		}
+		wantAll(t, first, ">MB/s</text>", "s</text>")
+	}
+}
+
+func TestModelVolumesAreShownApartAndLabelled(t *testing.T) {
+	const line = "BenchmarkTargets/rate=10000/record=1KiB 2 30 run-s "
+	local := record(t, t.TempDir(), "r.txt", "2026-01-01T00:00:00Z", line+"1000 p50-us")
+	volume := record(t, t.TempDir(), "v.txt", "2026-01-02T00:00:00Z", "# volume: model with 125 MB/s", line+"9000 p50-us")
+	markdown, html := reportsOf(t, local, volume)
+	for _, text := range []string{markdown, html} {
+		before, after, _ := strings.Cut(text, "from a model with 125 MB/s, not from a real volume")
+		wantAll(t, before, "meets 1 of 1", "1 ms")
+		wantAll(t, after, "9 ms")
+	}
+}
+
+func TestAxesCoverTheirBars(t *testing.T) {
+	for want, values := range map[string][]float64{
+		"[0 300 600 900]": {772, 500}, "[0 0.4 0.8 1.2]": {1}, "[0 2 4]": {4, math.Inf(1), 0}, "[0.1 10 1000]": {1, 1000},
+	} {
+		var p plot
+		for _, v := range values {
+			p.bars = append(p.bars, bar{value: v})
+		}
+		x, ticks := p.axis()
+		if got := fmt.Sprintf("%.4g", ticks); got != want || x(ticks[0]) != 0 || ticks[len(ticks)-1] < values[0] {
+			t.Errorf("%v: ticks %s, want %s", values, got, want)
+		}
 	}
 }
 
@@ -142,7 +179,7 @@ func TestOtherBuildsAreNotPublished(t *testing.T) {
 	dir := t.TempDir()
 	record(t, dir, "a.txt", "2026-01-01T00:00:00Z", "BenchmarkDegraded_CatchUp/release=other 1 4462 p50-ms",
 		"BenchmarkDegraded_CatchUp/release=this 1 43 p50-ms",
-		"BenchmarkSustained/load=mixed/measure=small-p99-us/better=less/peer=baseline 3 2 streambus 1 peer 2 x-peer")
+		"BenchmarkSustained/load=stock/measure=small-p99-us/better=less/peer=baseline 3 2 streambus 1 peer 2 x-peer")
 	if s, err := published(dir); err != nil || len(s) != 1 || s[0].name != "Degraded_CatchUp/release=this" {
 		t.Errorf("got %v, %v", s, err)
 	}
@@ -229,7 +266,7 @@ func TestReportIsSelfContained(t *testing.T) {
 func TestPlotsAreWellFormed(t *testing.T) {
 	for _, p := range []plot{
 		{title: "a < b & c", unit: "ms", bars: []bar{{label: "<x>", value: 3, lo: 1, hi: 5}, {label: "0", value: 0}}},
-		{title: "wide", unit: "s", line: 1, bars: []bar{{label: "a", value: 0.001}, {label: "b", value: 1000}}},
+		{title: "wide", unit: "s", bars: []bar{{label: "a", value: 0.001}, {label: "b", value: 1000}}},
 	} {
 		d := xml.NewDecoder(strings.NewReader(p.svg()))
 		for {

@@ -40,8 +40,7 @@ func TestManualQuotesPooledFigures(t *testing.T) {
 			}
 		}
 	}
-	required, _ := checkTargets(s)
-	if claim := "[" + share(withVerdict(required, measured...), "measured performance targets") + "]"; !strings.Contains(manual, claim) {
+	if claim := "[" + share(withVerdict(checkTargets(s), measured...), "measured performance targets") + "]"; !strings.Contains(manual, claim) {
 		t.Errorf("the README does not say %s", claim)
 	}
 }

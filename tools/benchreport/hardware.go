@@ -30,7 +30,7 @@ var hardwareHeadings = []string{"Load", "StreamBus", "Bare program", "Ratio"}
 func hardwareRows(s set) (rows []tableRow) {
 	for _, w := range limits {
 		for _, r := range s.setups(w.bench) {
-			rows = append(rows, tableRow{from: r, ratio: w.ratio, cells: []string{w.title + r.extent() + r.setupNote(), r.format(w.own), r.format(w.bare), ratioCell(r, w.ratio)}})
+			rows = append(rows, tableRow{from: r, cells: []string{w.title + r.extent() + r.setupNote(), r.format(w.own), r.format(w.bare), ratioCell(r, w.ratio)}})
 		}
 	}
 	return rows

@@ -92,7 +92,7 @@ func (g *group) labels() (title string, labels []string) {
 
 // peerTitles are the headings of the other sides of bench/peers.
 var peerTitles = []labelled{{"kafka", "Kafka"}, {"kafka-flush", "flushing Kafka"}, {"nats", "NATS"}, {"nats-sync", "flushing NATS"},
-	{"bare-server", "bare server"}, {"new", "new broker"}}
+	{"device", "device"}, {"bare-server", "bare server"}}
 
 func peerTitle(r result) string {
 	_, title := label(peerTitles, r, "peer")

@@ -83,7 +83,7 @@ func run(args []string, out, errs io.Writer) error {
 		if len(s) == 0 {
 			return cmp.Or(err, errors.New("report: no results; run a suite first, such as make benchmark-storage"))
 		}
-		return writeReport(s.pooled(), *dir, errs)
+		return writeReport(s, *dir, errs)
 	case "summary":
 		dir := f.String("pool", "", "directory with earlier runs, whose rounds of the same benchmarks count too")
 		if err := f.Parse(args[1:]); err != nil {

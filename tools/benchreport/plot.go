@@ -9,15 +9,26 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
-	"github.com/streambus/streambus/internal/humanize"
 )
 
 // bar is one row of a plot.
 type bar struct {
-	label        string
-	value        float64
-	lo, hi       float64 // minimum and maximum, drawn as a whisker if both are positive and finite
-	text, colour string  // replace the value, and the default variable of the style sheet
+	label, side string
+	value       float64
+	lo, hi      float64 // minimum and maximum, drawn as a whisker if both are positive and finite
+}
+
+// barOf returns the bar for one of a result's values.
+func barOf(r result, key, label, side string) bar {
+	lo, hi := r.span(key)
+	return bar{label, side, r.values[key], lo, hi}
+}
+
+// colour returns the colour that a side has in every chart. All bare programs and baselines are grey. The fallback is
+// for Markdown, which has no style sheet.
+func colour(side string) string {
+	return cmp.Or(map[string]string{"StreamBus": "var(--k1,#0072b2)", "Kafka": "var(--k2,#d55e00)",
+		"flushing Kafka": "var(--k4,#b0568f)"}[side], "var(--k8,#6b7785)")
 }
 
 // plot is a horizontal bar chart. Its axis is linear from 0, or logarithmic if the values span more than two orders of
@@ -25,14 +36,12 @@ type bar struct {
 type plot struct {
 	title, unit string
 	bars        []bar
-	line        float64 // a reference mark, such as the ratio 1; 0 for none
-	reach       float64 // if set, the axis is logarithmic from 1/reach to reach, so that plots can be compared
 }
 
 const (
-	barWidth     = 80 // percent; the rest is for the value
+	barWidth     = 70 // percent; the rest is for the value
 	lineHeight   = 15 // px
-	labelColumns = 48 // fits a phone
+	labelColumns = 42 // fits a phone
 )
 
 // svg renders the plot in the colours of the page. It returns "" if there are no bars.
@@ -40,68 +49,76 @@ func (p *plot) svg() string {
 	if len(p.bars) == 0 {
 		return ""
 	}
+	const stroke = `<line stroke="currentColor" x1="%.1f%%" x2="%.1f%%" y1="%d" y2="%d"/>`
 	var b strings.Builder
-	x, logarithmic := p.axis()
+	x, ticks := p.axis()
 	y := 0
 	for _, one := range p.bars {
 		for line := range strings.Lines(columns.Wrap("", one.label, labelColumns)) {
 			y += lineHeight
 			fmt.Fprintf(&b, `<text y="%d">%s</text>`, y-3, html.EscapeString(strings.TrimSpace(line)))
 		}
-		from, end := 0.0, x(one.value)
-		if p.line > 0 && logarithmic { // the axis has no 0, so bars start at the reference mark
-			from = x(p.line)
-		}
-		fmt.Fprintf(&b, `<rect style="fill:var(--%s,#2a78d6)" x="%.1f%%" y="%d" width="%.1f%%" height="10" rx="2"/>`,
-			cmp.Or(one.colour, "a"), min(from, end), y+2, max(0.2, math.Abs(end-from)))
-		const stroke = `<line stroke="currentColor" x1="%.1f%%" x2="%.1f%%" y1="%d" y2="%d"/>`
+		fmt.Fprintf(&b, `<rect style="fill:%s" y="%d" width="%.1f%%" height="12" rx="2"/>`, colour(one.side), y+1, max(0.2, x(one.value)))
 		if plottable(one.lo) && plottable(one.hi) {
 			fmt.Fprintf(&b, stroke, x(one.lo), x(one.hi), y+7, y+7)
 		}
-		if p.line > 0 {
-			fmt.Fprintf(&b, stroke, x(p.line), x(p.line), y, y+14)
-		}
-		fmt.Fprintf(&b, `<text x="100%%" y="%d" text-anchor="end" font-weight="600" style="fill:var(--%s,currentColor)">%s</text>`,
-			y+11, cmp.Or(one.colour, "ink"), cmp.Or(one.text, cell(one.value, p.unit)))
+		fmt.Fprintf(&b, `<text x="100%%" y="%d" text-anchor="end" font-weight="600">%s</text>`, y+11, cell(one.value, p.unit))
 		y += lineHeight + 3
 	}
-	return picture(p.title, y, b.String())
-}
 
-// hint explains the plot's axis.
-func (p *plot) hint() string {
-	var parts []string
-	if p.line > 0 {
-		parts = append(parts, "the mark is at "+humanize.Number(p.line))
+	// A duration has its unit at each tick, and any other figure at the end of the axis.
+	fmt.Fprintf(&b, `<g opacity=".65" font-size="11">`+stroke, 0.0, x(ticks[len(ticks)-1]), y+2, y+2)
+	anchor := "start"
+	for _, tick := range ticks {
+		text := cell(tick, p.unit)
+		if tick == 0 {
+			text = "0"
+		}
+		fmt.Fprintf(&b, stroke, x(tick), x(tick), y+2, y+6)
+		fmt.Fprintf(&b, `<text x="%.1f%%" y="%d" text-anchor="%s">%s</text>`, x(tick), y+18, anchor, text)
+		anchor = "middle"
 	}
-	if _, logarithmic := p.axis(); logarithmic {
-		parts = append(parts, "logarithmic scale")
+	if !timeUnit.MatchString(p.unit) {
+		fmt.Fprintf(&b, `<text x="100%%" y="%d" text-anchor="end">%s</text>`, y+18, html.EscapeString(p.unit))
 	}
-	return strings.Join(parts, "; ")
+	return picture(p.title, y+22, b.String()+"</g>")
 }
 
 func plottable(v float64) bool { return v > 0 && !math.IsInf(v, 1) }
 
-// axis returns the mapping from value to x coordinate.
-func (p *plot) axis() (place func(float64) float64, logarithmic bool) {
-	if p.reach > 0 {
-		return func(v float64) float64 { return barWidth / 2 * min(2, max(0, 1+math.Log(v)/math.Log(p.reach))) }, true
-	}
-	lo, hi := math.Inf(1), p.line
+// axis returns the mapping from value to x coordinate, and at most four ticks, the last of which ends the axis.
+func (p *plot) axis() (place func(float64) float64, ticks []float64) {
+	var lo, hi float64
 	for _, b := range p.bars {
-		for _, v := range []float64{b.value, b.lo, b.hi, p.line} {
-			if plottable(v) {
-				lo, hi = min(lo, v), max(hi, v)
-			}
+		if plottable(b.value) {
+			lo, hi = min(cmp.Or(lo, b.value), b.value), max(hi, b.value)
 		}
 	}
-	if hi <= 100*lo {
-		return func(v float64) float64 { return barWidth * min(1, v/max(hi, 1e-300)) }, false
+	logarithmic := hi > 100*lo
+	for _, b := range p.bars {
+		if plottable(b.hi) {
+			hi = max(hi, b.hi)
+		}
 	}
-	from := math.Log10(lo) - 0.5 // keeps the smallest bar visible
-	return func(v float64) float64 {
-		return barWidth * min(1, max(0, (math.Log10(max(v, 1e-300))-from)/(math.Log10(hi)-from)))
-	}, true
+	hi = cmp.Or(hi, 1)
+
+	scale := func(v float64) float64 { return v }
+	if logarithmic {
+		scale = math.Log10
+		from := math.Floor(math.Log10(lo) - 0.2) // keeps the smallest bar visible
+		step := math.Ceil((math.Log10(hi) - from) / 3)
+		for decade := from; decade-step < math.Log10(hi); decade += step {
+			ticks = append(ticks, math.Pow(10, decade))
+		}
+	} else {
+		decade, steps := math.Pow(10, math.Floor(math.Log10(hi/3))), []float64{1, 2, 3, 4, 5, 10, 20}
+		step := decade * steps[slices.IndexFunc(steps, func(s float64) bool { return 3*s*decade >= hi })]
+		for i := 0.0; (i-1)*step < hi; i++ {
+			ticks = append(ticks, i*step)
+		}
+	}
+	first, last := scale(ticks[0]), scale(ticks[len(ticks)-1])
+	return func(v float64) float64 { return barWidth * min(1, max(0, (scale(max(v, 0))-first)/(last-first))) }, ticks
 }
 
 // percentiles are those that have targets.
@@ -123,8 +140,8 @@ func curves(title string, sides []labelled, at func(side, percentile string) flo
 		fmt.Fprintf(&b, `<text x="%d%%" y="130" text-anchor="middle">%s</text>`, x(i), p)
 	}
 	var legend string
-	for n, side := range slices.DeleteFunc(sides, func(l labelled) bool { return !plottable(at(l.name, "p50")) }) {
-		colour := fmt.Sprintf("var(--k%d,currentColor)", n+1)
+	for _, side := range slices.DeleteFunc(sides, func(l labelled) bool { return !plottable(at(l.name, "p50")) }) {
+		colour := colour(side.title)
 		legend += fmt.Sprintf(`<tspan style="fill:%s">● %s </tspan>`, colour, side.title)
 		for i, p := range percentiles {
 			if from, to := at(side.name, percentiles[max(i-1, 0)]), at(side.name, p); from > 0 && to > 0 {

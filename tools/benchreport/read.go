@@ -77,7 +77,7 @@ var (
 
 func newResult(rec *benchfmt.Result, file string) result {
 	name := gomaxprocs.ReplaceAllString(rec.Name.String(), "")
-	if load := part(name, "load"); load != "" && load != "stock-java" { // older files do not call their bursts that
+	if part(name, "load") != "" { // older files do not call their bursts that
 		name = strings.Replace(name, "=produce-MB_s", "=burst-MB_s", 1)
 	}
 	r := result{name: name, outcome: rec.GetConfig("outcome"), pkg: path.Base(rec.GetConfig("pkg")), file: file,

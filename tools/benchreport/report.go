@@ -18,7 +18,7 @@ import (
 //go:embed report.html
 var page string
 
-// writeReport writes the results as a self-contained HTML page and as Markdown.
+// writeReport pools the results of each disk, and writes them as a self-contained HTML page and as Markdown.
 func writeReport(s set, dir string, errs io.Writer) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -51,14 +51,18 @@ type view struct {
 	CSS             template.CSS
 	Tally, Machines string
 	Suites          []string
-	Galleries       []gallery
-	Targets         table
-	Stalls          table
-	Answers         []answer
-	Stretch         table
+	Disks           []disk
 	Warnings        []string
-	Sections        []section
 	Runs            []origin
+}
+
+// disk is the part of the report about the machine's own disk, or about one model of a volume.
+type disk struct {
+	Model           string // the volume's limits; empty for the machine's own disk
+	Lead, Latencies []chart
+	Targets, Stalls table
+	Answers         []answer
+	Sections        []section
 }
 
 // answer is the part of the report and of the manual's page that answers one of a user's questions.
@@ -120,26 +124,31 @@ type origin struct {
 
 // section shows one group of results.
 type section struct {
-	Charts    []chart
+	Chart     chart // without an SVG if there is nothing to compare
 	Main, All table
-}
-
-type chart struct {
-	Title, Hint string
-	SVG         template.HTML // escaped by plot.svg
 }
 
 // suiteName finds the suite in the name of a recorded or a saved run.
 var suiteName = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d-)?([^-.]*)`)
 
-func newView(s set) view {
-	required, stretch := checkTargets(s)
-	required = attempted(required)
-	v := view{CSS: template.CSS(reportstyle.CSS), Tally: tally(required, stretch), Galleries: galleries(s, required),
-		Targets: tableOf("All targets", targetHeadings, targetRows(required)), Stalls: tableOf(stallNote, stallHeadings, stallRows(s)),
-		Stretch: tableOf(stretchNote, targetHeadings, targetRows(stretch)), Warnings: s.warnings(), Machines: machines(s)}
-	kafka, hardware := answers(s, nil)
-	v.Answers = slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
+func newView(lines set) view {
+	byModel := map[string]set{}
+	for _, r := range lines {
+		byModel[r.config["volume"]] = append(byModel[r.config["volume"]], r)
+	}
+	v := view{CSS: template.CSS(reportstyle.CSS)}
+	var s set
+	for _, model := range slices.Sorted(maps.Keys(byModel)) {
+		results := byModel[model].pooled()
+		one := newDisk(model, results)
+		if model == "" { // The targets apply only to the machine's own disk.
+			checks := attempted(checkTargets(results))
+			v.Tally, one.Targets = tally(checks), tableOf("All targets", targetHeadings, targetRows(checks))
+		}
+		s, v.Disks = append(s, results...), append(v.Disks, one)
+	}
+
+	v.Warnings, v.Machines = s.warnings(), machines(byModel[v.Disks[0].Model])
 	for _, r := range s.runs() {
 		if suite := suiteName.FindStringSubmatch(r.file)[1]; !slices.Contains(v.Suites, suite) {
 			v.Suites = append(v.Suites, suite)
@@ -152,59 +161,21 @@ func newView(s set) view {
 		}
 		v.Runs = append(v.Runs, one)
 	}
-	for _, g := range s.groups() {
-		one := section{Main: g.table(), All: allFigures(g.results)}
-		for _, p := range g.plots() {
-			if len(p.bars) > 1 || (len(p.bars) == 1 && p.line > 0) { // a bar needs something to be compared with
-				one.Charts = append(one.Charts, chart{p.title, p.hint(), template.HTML(p.svg())})
-			}
-		}
-		v.Sections = append(v.Sections, one)
-	}
 	return v
 }
 
-// plotted lists the units that can be a group's main chart, by preference.
-var plotted = []labelled{
-	{"ns/op", "Time per operation"}, {"MB/s", "Throughput in MB/s"}, {"MiB/s", "Throughput in MiB/s"},
-	{"e2e-p99-us", "End-to-end p99 latency"}, {"p50-us", "Median latency"}, {"p50-ms", "Median time"},
-	{"records/s", "Records per second"}, {"s/start", "Startup time"}, {"unclean-s", "Startup time"}, {"cores", "CPU cores"},
-}
-
-// plots returns charts of the group's main figure, and of its ratio to the baseline.
-func (g *group) plots() (all []plot) {
-	_, labels := g.labels()
-	add := func(title, unit string, line float64, match func(result) bool) {
-		p := plot{title: title, unit: unit, line: line}
-		for i, r := range g.results {
-			if v, ok := r.values[unit]; ok && match(r) {
-				name := labels[i]
-				if better := part(r.name, "better"); better != "" {
-					name += " (" + better + " is better)"
-				}
-				lo, hi := r.span(unit)
-				p.bars = append(p.bars, bar{label: name, value: v, lo: lo, hi: hi})
-			}
+func newDisk(model string, s set) disk {
+	d := disk{Model: model, Lead: leadCharts(s, panels), Latencies: latencyCharts(s), Stalls: tableOf(stallNote, stallHeadings, stallRows(s))}
+	kafka, hardware := answers(s, nil)
+	d.Answers = slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
+	for _, g := range s.groups() {
+		one := section{Main: g.table(), All: allFigures(g.results)}
+		if p := g.plot(); len(p.bars) > 1 { // a bar needs something to be compared with
+			one.Chart = chart{Title: p.title, SVG: template.HTML(p.svg())}
 		}
-		all = append(all, p)
+		d.Sections = append(d.Sections, one)
 	}
-	if g.columns == nil {
-		for _, peer := range g.sides().Header[2:] {
-			add("StreamBus relative to "+peer, "x-peer", 1, func(r result) bool { return peerTitle(r) == peer })
-		}
-		return all
-	}
-	every := func(result) bool { return true }
-	for _, main := range plotted {
-		if slices.ContainsFunc(g.columns, func(c labelled) bool { return c.name == main.name }) {
-			add(main.title, main.name, 0, every)
-			break
-		}
-	}
-	if last := g.columns[len(g.columns)-1].name; strings.HasPrefix(last, "x-") {
-		add("Relative to the baseline", last, 1, every)
-	}
-	return all
+	return d
 }
 
 // allFigures tabulates every unit of the results.
@@ -228,27 +199,8 @@ func (v *view) markdown(b *strings.Builder) {
 	for _, warning := range v.Warnings {
 		fmt.Fprintf(b, "\n**Warning:** %s\n", warning)
 	}
-	v.Targets.markdown(b)
-	v.Stalls.markdown(b)
-	for _, a := range v.Answers {
-		fmt.Fprintf(b, "\n## %s\n\n%s\n", a.Question, a.Note)
-		for _, p := range a.Parts {
-			fmt.Fprintf(b, "\n### %s\n\n%s.\n", p.Table.Title, p.Note)
-			p.Table.markdown(b)
-		}
-	}
-	if len(v.Stretch.Rows) > 0 {
-		fmt.Fprintf(b, "\n## Stretch goals\n\n%s\n", stretchNote)
-		v.Stretch.markdown(b)
-	}
-	b.WriteString("\n## All results\n")
-	for _, s := range v.Sections {
-		fmt.Fprintf(b, "\n<details><summary>%s</summary>\n", template.HTMLEscapeString(s.Main.Title))
-		for _, c := range s.Charts {
-			fmt.Fprintf(b, "\n**%s** %s\n\n%s", c.Title, c.Hint, c.SVG)
-		}
-		s.All.markdown(b)
-		b.WriteString("\n</details>\n")
+	for _, d := range v.Disks {
+		d.markdown(b)
 	}
 	b.WriteString("\n## Runs\n")
 	for _, r := range v.Runs {
@@ -256,6 +208,30 @@ func (v *view) markdown(b *strings.Builder) {
 		for _, c := range r.Config {
 			fmt.Fprintf(b, "* %s: %s\n", c[0], c[1])
 		}
+	}
+}
+
+func (d *disk) markdown(b *strings.Builder) {
+	if d.Model != "" {
+		fmt.Fprintf(b, "\n# Simulated volume\n\nThese figures are from a %s, not from a real volume.\n", d.Model)
+	}
+	for _, c := range d.Lead {
+		fmt.Fprintf(b, "\n**%s** (%s)\n\n%s", c.Title, c.Hint, c.SVG)
+	}
+	d.Targets.markdown(b)
+	d.Stalls.markdown(b)
+	for _, a := range d.Answers {
+		fmt.Fprintf(b, "\n## %s\n\n%s\n", a.Question, a.Note)
+		for _, p := range a.Parts {
+			fmt.Fprintf(b, "\n### %s\n\n%s.\n", p.Table.Title, p.Note)
+			p.Table.markdown(b)
+		}
+	}
+	b.WriteString("\n## All results\n")
+	for _, s := range d.Sections {
+		fmt.Fprintf(b, "\n<details><summary>%s</summary>\n\n%s", template.HTMLEscapeString(s.Main.Title), s.Chart.SVG)
+		s.All.markdown(b)
+		b.WriteString("\n</details>\n")
 	}
 }
 

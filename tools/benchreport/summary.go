@@ -39,18 +39,17 @@ func writeSummary(s set, width int, out io.Writer) error {
 	for _, warning := range s.warnings() {
 		text.WriteString(columns.Wrap("Warning: ", warning, width))
 	}
-	if len(rest) == 0 { // The goals would repeat the screen's loads. The report has them.
+	if len(rest) == 0 { // The storage screen has no targets.
 		_, err := io.WriteString(out, text.String())
 		return err
 	}
-	required, stretch := checkTargets(s)
-	required = attempted(required)
+	required := attempted(checkTargets(s))
 	text.WriteString(tableOf(stallNote, stallHeadings, stallRows(s)).render(width))
-	text.WriteString(renderTargets("Targets", required, width) + renderTargets("Stretch goals", stretch, width))
+	text.WriteString(renderTargets(required, width))
 	if len(required) > 0 {
 		text.WriteString("\n" + columns.Wrap("", "Measured on "+machines(s)+".", width))
 	}
-	_, err := io.WriteString(out, strings.TrimRight(text.String()+"\n"+columns.Wrap("", tally(required, stretch), width), "\n")+"\n")
+	_, err := io.WriteString(out, strings.TrimRight(text.String()+"\n"+columns.Wrap("", tally(required), width), "\n")+"\n")
 	return err
 }
 
@@ -63,6 +62,9 @@ func (s set) warnings() (all []string) {
 		if fs, _, _ := strings.Cut(r.config["filesystem"], " "); fs == "tmpfs" || fs == "ramfs" {
 			all = append(all, r.file+" measures memory ("+fs+"), not a disk; set TMPDIR to a directory on one")
 		}
+		if v := r.config["volume"]; v != "" {
+			all = append(all, r.file+" measures a simulated volume, not a real one: "+v)
+		}
 		if failed := r.failedPreflight(); failed != "" {
 			all = append(all, "preflight checks failed for "+r.file+": "+failed)
 		}
@@ -71,9 +73,9 @@ func (s set) warnings() (all []string) {
 }
 
 // renderTargets renders a table of targets for each load.
-func renderTargets(kind string, checks []targetCheck, width int) (text string) {
+func renderTargets(checks []targetCheck, width int) (text string) {
 	for _, load := range byLoad(checks) {
-		t := table{Title: kind + " for " + load[0].Load, Header: []string{"", "median", "range", "target", ""}}
+		t := table{Title: "Targets for " + load[0].Load, Header: []string{"", "median", "range", "target", ""}}
 		for _, c := range load {
 			t.Rows = append(t.Rows, []string{c.What, c.Result, c.Range, c.Limit, c.Verdict})
 			if c.Bare != "" && c.Verdict != targetMet {

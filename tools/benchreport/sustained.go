@@ -9,34 +9,27 @@ import (
 // labelled is a component of a benchmark name and its title in the page.
 type labelled struct{ name, title string }
 
-// The loads, metrics and peers of BenchmarkSustained, in table order.
+// The loads and metrics of BenchmarkSustained, in table order.
 var (
 	sustainedLoads = []labelled{
-		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches with two consumers"},
-		{"mixed", "1 MB batches with a small producer"}, {"stock", "64 producers with default batches"},
-		{"catch-up", "Catch-up reads from the disk"},
-		{"stock-java", "One Java producer with default settings"}, {"steady-light", "20 MB/s over 16 partitions"},
-		{"rate-1KiB", "10,000 records/s of 1 KiB"},
+		{"1MB", "1 MB batches"}, {"stock", "64 producers with default batches"}, {"catch-up", "Catch-up reads from the disk"},
+		{"steady-light", "20 MB/s over 16 partitions"}, {"rate-1KiB", "10,000 records/s of 1 KiB"},
 		{"rate-10KiB", "10,000 records/s of 10 KiB"}, {"steady", "100 MB/s with rolls and retention"},
 		{"steady-wide", "200 MB/s over 200 partitions"}, {"memory", "1 MB batches, then idle"},
-		{"history-1MB", "1 MB batches after other loads"}, {"history-64KB", "64 KB batches after other loads"},
-		{"history-stock", "Default batches after other loads"}, {"history-1KB", "1 KB batches after other loads"},
 		{"replicated-rate", "Three replicas at 500 records/s"}, {"replicated-bulk", "Three replicas at full speed"},
 		{"replicated-sustained", "Three replicas without a pause"},
 	}
 	sustainedMeasures = []labelled{
-		{"produce-MB_s", "throughput"}, {"burst-MB_s", "throughput"}, {"sustained-MB_s", "throughput"},
+		{"burst-MB_s", "throughput"}, {"sustained-MB_s", "throughput"},
 		{"synced-MB_s", "throughput to disk"}, {"consume-MB_s", "read throughput"},
 		{"disk-written-B_B", "disk writes per byte"},
-		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"}, {"retained-ratio", "throughput relative to no consumers"},
+		{"CPU-s_GB", "CPU time"}, {"ack-p99-us", "ack p99"},
 		{"disk-read-MB", "read from disk"}, {"small-p50-us", "small producer p50"},
 		{"small-p99-us", "small producer p99"}, {"delivered-MB_s", "delivered"}, {"cores-cores", "CPU"},
 		{"e2e-p50-us", "p50"}, {"e2e-p95-us", "p95"}, {"e2e-p99-us", "p99"}, {"e2e-p99w-us", "median p99 of 4 s windows"},
 		{"e2e-p99.9-us", "p99.9"}, {"over-floor-ratio", "median p99 of 4 s windows / p50 of a bare flush"},
 		{"RSS-loaded-MB", "memory"}, {"RSS-idle-MB", "idle memory"},
 	}
-	sustainedPeers = []labelled{{"kafka", "Kafka's"}, {"kafka-flush", "flushing Kafka's"},
-		{"device", "the device's"}, {"baseline", "the baseline's"}, {"new", "a new broker's"}}
 )
 
 // label returns the sort position and title of a name component. Unknown ones sort last and keep their name.
@@ -84,7 +77,7 @@ func sustainedOrder(rows set) set {
 		return cmp.Compare(i, j)
 	}
 	slices.SortStableFunc(rows, func(a, b result) int {
-		return cmp.Or(by(sustainedLoads, "load", a, b), by(sustainedMeasures, "measure", a, b), by(sustainedPeers, "peer", a, b))
+		return cmp.Or(by(sustainedLoads, "load", a, b), by(sustainedMeasures, "measure", a, b), by(peerTitles, "peer", a, b))
 	})
 	return rows
 }

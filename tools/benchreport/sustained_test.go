@@ -7,25 +7,19 @@ import (
 
 func TestSustainedTargets(t *testing.T) {
 	dir := t.TempDir()
-	const bench, history = sustainedBench, "/measure=produce-MB_s/better=more/peer=new 3 "
 	file := record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "# round: 1s",
-		bench+"tail/measure=disk-read-MB/better=less/peer=kafka 3 0 streambus 0 peer",
-		bench+"1MB/measure=synced-MB_s/better=more/peer=device 3 400 streambus 450 peer 0.89 x-peer",
-		bench+"1MB/measure=synced-MB_s/better=more/peer=kafka 3 400 streambus 500 peer 0.8 x-peer",
-		bench+"1MB/measure=disk-written-B_B/better=less/peer=kafka 3 1.2 streambus 1 peer 1.2 x-peer",
-		bench+"rate-10KiB/measure=e2e-p95-us/better=less/peer=none 3 30000 streambus",
-		bench+"rate-10KiB/measure=e2e-p99-us/better=less/peer=kafka 3 80000 streambus 40000 peer 2 x-peer",
-		bench+"steady-wide/measure=e2e-p99-us/better=less/peer=kafka 3 +Inf streambus +Inf peer 1 x-peer",
-		bench+"history-1MB"+history+"130 streambus 100 peer 1.3 x-peer",
-		bench+"history-64KB"+history+"80 streambus 100 peer 0.8 x-peer",
-		bench+"history-1KB"+history+"90 streambus 100 peer 0.9 x-peer")
+		sustainedBench+"rate-10KiB/measure=e2e-p95-us/better=less/peer=none 3 30000 streambus",
+		sustainedBench+"rate-10KiB/measure=e2e-p99-us/better=less/peer=kafka 3 +Inf streambus +Inf peer 1 x-peer")
 	for _, text := range []string{pageOf(t, dir), reportOf(t, file)} {
-		wantAll(t, text, "meets 0 of 2 measured performance targets", "3 of 8 stretch goals",
-			"| not yet | 1 MB batches: throughput to disk (burst) | 0.8× Kafka's | ≥ 1.2× |",
-			"| met | 1 MB batches: throughput to disk (burst) | 0.89× the device's | ≥ 0.85× |",
-			"| not yet | 200 MB/s over 200 partitions: p99 | overloaded |",
-			"| MISSED | 10,000 records/s of 10 KiB: end-to-end p95 | 30 ms | < 20 ms |",
-			"| not yet | 1 MB batches after other loads: throughput (burst) | 1.3× a new broker's | 1 ± 0.15× |")
+		wantAll(t, text, "meets 0 of 2 measured performance targets", "end-to-end p99 | overloaded |",
+			"| MISSED | 10,000 records/s of 10 KiB: end-to-end p95 | 30 ms | < 20 ms |")
+	}
+}
+
+func TestOneRoundIsNotEveryRound(t *testing.T) {
+	for rounds, want := range map[string]string{"1": "targets. Only one round was measured for 1 of", "2": "targets in every round."} {
+		line := "BenchmarkTargets/rate=10000/record=1KiB " + rounds + " 900 p50-us 30 run-s"
+		wantAll(t, reportOf(t, record(t, t.TempDir(), "r.txt", "2026-01-01T00:00:00Z", line)), want)
 	}
 }
 
@@ -43,7 +37,7 @@ func TestLoadsHaveDistinctTitles(t *testing.T) {
 func TestAnOverloadedPeerGivesNoRatio(t *testing.T) {
 	file := record(t, t.TempDir(), "p.txt", "2026-01-01T00:00:00Z",
 		sustainedBench+"steady-wide/measure=e2e-p99-us/better=less/peer=kafka 3 900000 streambus +Inf peer 0 x-peer")
-	wantAll(t, reportOf(t, file), "| met | 200 MB/s over 200 partitions: p99 | 900 ms; the peer is overloaded |")
+	wantAll(t, reportOf(t, file), "| 900 ms | overloaded |  |")
 }
 
 func TestATargetIsJudgedOnceOnItsWorstLongRun(t *testing.T) {

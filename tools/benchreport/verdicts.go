@@ -8,42 +8,32 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/streambus/streambus/internal/humanize"
 )
 
-// The verdicts on a target. A target is met only if every round meets it, and missed if their median misses it. Only a
-// miss of a performance target is in capitals.
+// The verdicts on a target. A target is met only if every round meets it, and missed if their median misses it.
 const (
 	targetMissed    = "MISSED"
 	sometimesMissed = "MISSED at times"
-	goalMissed      = "not yet"
-	sometimesMet    = "not always"
 	targetMet       = "met"
 	notMeasured     = "not measured"
 )
 
 // measured lists the verdicts of measured targets, the worst first.
-var measured = []string{targetMissed, goalMissed, sometimesMissed, sometimesMet, targetMet}
+var measured = []string{targetMissed, sometimesMissed, targetMet}
 
 // targetCheck is a result beside its target, both formatted.
 type targetCheck struct {
 	from                                            result
-	bar                                             bar // the factor by which the result is better than the target
 	Verdict, Load, What, Result, Range, Bare, Limit string
 }
 
 // excess returns how far a figure is beyond the limit, and whether it meets the target.
 func (t *target) excess(v float64) (by float64, met bool) {
-	switch t.bound {
-	case above, atLeast:
-		by = t.limit - v
-	case nearOne:
-		by = math.Abs(v-1) - t.limit
-	default:
-		by = v - t.limit
+	by = v - t.limit
+	if t.bound == above {
+		by = -by
 	}
-	return by, by < 0 || (by == 0 && t.bound != below && t.bound != above)
+	return by, by < 0
 }
 
 // runTime returns how long a round of the result's load lasted, or 0 if that is unknown.
@@ -72,9 +62,6 @@ func (t *target) unitIn(r result, size labelled) string {
 func (t *target) check(s set, size labelled) targetCheck {
 	blank := targetCheck{Verdict: notMeasured, Limit: string(t.bound) + " " + withUnit(t.limit, t.unit)}
 	blank.Load, blank.What, _ = strings.Cut(strings.ReplaceAll(t.what, "SIZE", size.title), ": ")
-	if t.whose != "" {
-		blank.Limit += "×"
-	}
 	c, worstRank, worstBy := blank, len(measured), 0.0
 	for _, r := range s {
 		switch unit := t.unitIn(r, size); {
@@ -106,17 +93,13 @@ func (t *target) judge(c targetCheck, s set, r result, unit string) (_ targetChe
 	switch {
 	case met && lowestMet && highestMet:
 		c.Verdict = targetMet
-	case met && t.required:
-		c.Verdict = sometimesMissed
 	case met:
-		c.Verdict = sometimesMet
-	case t.required:
-		c.Verdict = targetMissed
+		c.Verdict = sometimesMissed
 	default:
-		c.Verdict = goalMissed
+		c.Verdict = targetMissed
 	}
 
-	c.from, c.Result = r, t.format(r, v)
+	c.from, c.Result = r, withUnit(v, t.unit)
 	if cell(lo, t.unit) != cell(hi, t.unit) {
 		c.Range = cell(lo, t.unit) + "–" + cell(hi, t.unit)
 	}
@@ -125,42 +108,19 @@ func (t *target) judge(c targetCheck, s set, r result, unit string) (_ targetChe
 	} else if bare, ok := s.find(strings.Replace(r.name, "/peer="+part(r.name, "peer"), "/peer=bare-server", 1)); ok && unit == "streambus" {
 		c.Bare = bare.format("peer")
 	}
-	c.bar = bar{c.What + " " + c.Limit, t.limit / v, t.limit / lo, t.limit / hi, c.Result, colours[c.Verdict]}
-	if t.bound == above {
-		c.bar.value, c.bar.lo, c.bar.hi, c.bar.text = v/t.limit, lo/t.limit, hi/t.limit, cell(v, t.unit)
-	}
-	if c.Range != "" {
-		c.bar.label += " (" + c.Range + ")"
-	}
 	return c, by
 }
 
-func (t *target) format(r result, v float64) string {
-	switch {
-	case math.IsInf(v, 1):
-		return "overloaded"
-	case t.whose == "":
-		return withUnit(v, t.unit)
-	case math.IsInf(r.values["peer"], 1):
-		return r.format("streambus") + "; the peer is overloaded"
-	}
-	return humanize.Number(v) + "× " + t.whose
-}
-
-// checkTargets returns all performance targets, and the stretch goals that the results measure.
-func checkTargets(s set) (required, stretch []targetCheck) {
+// checkTargets judges all performance targets.
+func checkTargets(s set) (all []targetCheck) {
 	for _, t := range targets {
 		for i, size := range sizes {
-			switch {
-			case i > 0 && !strings.Contains(t.what, "SIZE"):
-			case t.required:
-				required = append(required, t.check(s, size))
-			default:
-				stretch = append(stretch, t.check(s, size))
+			if i == 0 || strings.Contains(t.what, "SIZE") {
+				all = append(all, t.check(s, size))
 			}
 		}
 	}
-	return required, withVerdict(stretch, measured...)
+	return all
 }
 
 // byLoad groups checks by their load.
@@ -193,8 +153,8 @@ func share(checks []targetCheck, what string) string {
 	return fmt.Sprintf("%d of %d %s", len(withVerdict(checks, targetMet)), len(checks), what)
 }
 
-// tally says how many targets and goals are met.
-func tally(required, stretch []targetCheck) string {
+// tally says how many targets are met, and how many of those rest on a single round.
+func tally(required []targetCheck) string {
 	var sentences []string
 	add := func(checks []targetCheck, format string, arg any) {
 		if len(checks) > 0 {
@@ -202,9 +162,14 @@ func tally(required, stretch []targetCheck) string {
 		}
 	}
 	judged, sometimes := withVerdict(required, measured...), withVerdict(required, sometimesMissed)
-	add(judged, "StreamBus meets %s in every round.", share(judged, "measured performance targets"))
+	single := slices.DeleteFunc(withVerdict(required, targetMet), func(c targetCheck) bool { return c.from.rounds > 1 })
+	claim := share(judged, "measured performance targets")
+	if !slices.ContainsFunc(judged, func(c targetCheck) bool { return c.from.rounds == 1 }) {
+		claim += " in every round"
+	}
+	add(judged, "StreamBus meets %s.", claim)
+	add(single, "Only one round was measured for %d of those that it meets.", len(single))
 	add(sometimes, "It meets %d more in the median, but misses them at times.", len(sometimes))
-	add(stretch, "StreamBus meets %s.", share(stretch, "stretch goals"))
 	short := withVerdict(required, notMeasured)
 	add(short, "There is no run that is long enough for %s.", counted(strconv.Itoa(len(short)), "targets"))
 	return strings.Join(sentences, " ")
@@ -225,7 +190,7 @@ func targetRows(checks []targetCheck) (rows []tableRow) {
 
 // targets writes the missed targets, and the others collapsed.
 func (d *doc) targets(required []targetCheck) {
-	d.section("Are the targets met?", tally(required, nil)+" The targets apply to the local disk "+method("targets")+".")
+	d.section("Are the targets met?", tally(required)+" The targets apply to the local disk "+method("targets")+".")
 	d.table(targetHeadings, targetRows(withVerdict(required, targetMissed, sometimesMissed)))
 	if rows := targetRows(withVerdict(required, targetMet)); len(rows) > 0 {
 		d.collapsed("The targets that are met", func() { d.table(targetHeadings, rows) })
@@ -240,13 +205,3 @@ func (d *doc) targets(required []targetCheck) {
 		d.collapsed(stallNote, func() { d.table(stallHeadings, stalls) })
 	}
 }
-
-func (d *doc) stretchGoals(stretch []targetCheck) {
-	if len(stretch) > 0 {
-		d.section("Stretch goals", tally(nil, stretch)+" "+stretchNote)
-		d.collapsed("All goals", func() { d.table(targetHeadings, targetRows(stretch)) })
-	}
-}
-
-const stretchNote = "They go beyond the performance targets, and are met only if every round meets them. " +
-	"Kafka has its defaults."
