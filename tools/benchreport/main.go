@@ -27,7 +27,7 @@ const help = `benchreport turns results in the Go benchmark format into tables, 
 Usage:
   benchreport report [-o DIR] FILE...
       Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md. It pools all rounds of each benchmark's newest commit.
-      Default: -o bin/benchmarks.
+      Runs on a model of a volume get sections of their own. Default: -o bin/benchmarks.
   benchreport summary [-pool DIR] FILE...
       Print the main figures beside their baselines, and the targets, met or missed.
       -pool adds the rounds in DIR that have the same benchmark, commit, machine, disk and length.

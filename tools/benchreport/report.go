@@ -143,7 +143,8 @@ func newView(lines set) view {
 		one := newDisk(model, results)
 		if model == "" { // The targets apply only to the machine's own disk.
 			checks := attempted(checkTargets(results))
-			v.Tally, one.Targets = tally(checks), tableOf("All targets", targetHeadings, targetRows(checks))
+			worstFirst := append(withVerdict(checks, measured...), withVerdict(checks, notMeasured)...)
+			v.Tally, one.Targets = tally(checks), tableOf("All targets", targetHeadings, targetRows(worstFirst))
 		}
 		s, v.Disks = append(s, results...), append(v.Disks, one)
 	}
