@@ -130,7 +130,9 @@ func (e election) clean() (leader int32, obstacle string) {
 	absent := slices.DeleteFunc(minus(e.complete, witnesses), func(b int32) bool { return e.logs[b].Offline || e.logs[b].Short })
 	// Two disks do not lose the same records, so the better of two has all. A single one may be an old snapshot.
 	alone := len(witnesses) < 2
-	if alone && slices.ContainsFunc(e.at.Brokers, func(b int32) bool { _, ok := e.logs[b]; return !ok && e.starting(b) }) {
+	// So may one of two, and the other may have lost what it held. Then only a third log has those records.
+	lostHeld := slices.ContainsFunc(witnesses, func(b int32) bool { return e.logs[b].LostHeld })
+	if (alone || lostHeld) && slices.ContainsFunc(e.at.Brokers, func(b int32) bool { _, ok := e.logs[b]; return !ok && e.starting(b) }) {
 		return meta.NoBroker, ""
 	}
 	leader = e.best(witnesses)
@@ -152,7 +154,8 @@ func (e election) clean() (leader int32, obstacle string) {
 	eligible := e.logs[leader]
 	if better := e.best(slices.DeleteFunc(e.reported(minus(e.at.Brokers, e.at.Adding)), func(b int32) bool {
 		l := e.logs[b]
-		return l.Partial || !l.refutes(eligible) && !(alone && l.extends(eligible))
+		continues, _ := l.continues(eligible)
+		return l.Partial || !(l.refutes(eligible) || (alone && l.extends(eligible)) || (lostHeld && continues))
 	})); better != meta.NoBroker {
 		leader = better
 	}
