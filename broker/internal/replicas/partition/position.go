@@ -71,8 +71,14 @@ func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 	}
 
 	// The fetch offset must be within the leader's log. A follower whose records all lie below the leader's log start
-	// cannot be compared, and may have diverged.
-	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || (f.End == start && f.LastEpoch != batch.NoEpoch) || max(f.End, f.Held) > end {
+	// cannot be compared, and may have diverged. One that sends a receipt has been compared already, and the leader may
+	// have deleted committed records that it is still flushing.
+	start, end := log.StartOffset(), log.EndOffset()
+	below := f.End < start || (f.End == start && f.LastEpoch != batch.NoEpoch)
+	if f.Held > 0 {
+		below = f.Held < start
+	}
+	if below || max(f.End, f.Held) > end {
 		return nil, fmt.Errorf("%w: fetch offset %d, leader's log [%d, %d)", engine.ErrOffsetOutOfRange, f.End, start, end)
 	}
 	return nil, nil
