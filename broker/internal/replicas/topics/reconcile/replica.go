@@ -166,6 +166,8 @@ func ClusterOf(i *meta.Image) func(meta.Replicas) partition.Cluster {
 	c := partition.Cluster{Holding: i.Level(meta.ReplicationVersion) >= 1, Demoted: i.DemotedBrokers(), Racks: map[int32]string{}}
 	for id, b := range i.Registered {
 		c.Racks[id] = b.Rack
+		// A controller of 0.9 ignores the level, and so registers brokers that lack it. It would elect a crashed replica.
+		c.Holding = c.Holding && b.Features[meta.ReplicationVersion].Max >= 1
 	}
 	return func(at meta.Replicas) partition.Cluster {
 		c := c
