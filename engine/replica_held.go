@@ -40,8 +40,16 @@ func (l *Log) HeldEnd() batch.Offset {
 }
 
 // LostHeld reports whether the log may lack records that HeldEnd covered in an earlier run, because that run did not end with
-// Close. It stays so across restarts, until ConfirmComplete.
+// Close. It stays so across restarts, until ConfirmComplete or Engine.AcceptLostHeld.
 func (l *Log) LostHeld() bool { return l.e.watermarks.lostHeld.has(l.id) }
+
+// AcceptLostHeld makes LostHeld false for all logs, because an operator has given up the replicas that could show what they lack.
+// The next checkpoint of the high watermarks stores that, at the latest in Close.
+func (e *Engine) AcceptLostHeld() {
+	for _, id := range e.watermarks.lostHeld.all() {
+		e.watermarks.lostHeld.clear(id)
+	}
+}
 
 // keepsHoldingMark reports whether the next checkpoint must have the mark. If not, HeldEnd stops relying on the mark from now on.
 // The caller holds mu.

@@ -54,7 +54,13 @@ func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, er
 	if i, err = i.With(index, rules.ForceQuorum(i, node)...); err != nil {
 		return nil, err
 	}
-	return stalePartitions(i, node), m.Restore(index, i.State(), parts)
+	if err := m.Restore(index, i.State(), parts); err != nil {
+		return nil, err
+	}
+
+	// If this broker has crashed, its partitions would otherwise wait for another replica, and those are lost.
+	e.AcceptLostHeld()
+	return stalePartitions(i, node), nil
 }
 
 func stalePartitions(i *meta.Image, node int32) (all []StalePartition) {
