@@ -2,7 +2,7 @@ package planted
 
 import "slices"
 
-// safeguards has the guards of old copies, the clock, shared pools, relaxed durability and the repair of a checkpoint.
+// safeguards has the guards of old copies, the clock, shared pools, relaxed durability, the commit rule and the repair of a checkpoint.
 var safeguards = slices.Concat(
 	guardsOf(evidence,
 		guard{"a corrupt leader confirms an old copy", "TestOnlyAnIntactLeaderConfirms", always("!w.Corrupt")},
@@ -25,6 +25,14 @@ var safeguards = slices.Concat(
 	),
 	guardsOf("broker/internal/base/fair/victim.go",
 		guard{"a modest client loses its idle connection", "TestVictim", always("u.Holder == largest")},
+	),
+	guardsOf("broker/internal/replicas/partition/commit.go",
+		guard{"a commit does without two flushes", "broker/tests/durability.TestPowerCutDuringADiskPause",
+			replace("min(ends.held, ends.others)", "ends.held")},
+	),
+	guardsOf("broker/internal/tier/read.go",
+		guard{"the bucket gets unflushed records", "broker/tests/durability.TestUploadsStopAtTheFlushedEnd",
+			replace("flushed := «r.Log().FlushedEnd()»", "high")},
 	),
 	guardsOf("engine/write_publish.go",
 		guard{"a relaxed log ignores its flush count", "TestFlushRecordsBoundsTheLoss", never("l.unsynced >= limit")},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -90,6 +91,39 @@ func TestForceNewQuorum(t *testing.T) {
 		_, voters, _ := harness.QuorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
+}
+
+// After a crash, a replica needs a second log before it leads. The survivor of a forced quorum leads without one.
+func TestForceNewQuorumAfterACrash(t *testing.T) {
+	t.Parallel()
+	c := harness.StartClusterOnDisk(t)
+	cl := c.Client()
+	harness.AwaitController(t, cl)
+	harness.CreateReplicated(t, kadm.NewClient(cl), 1, "orders")
+	produce(t, cl, "orders", "kept")
+	cl.Close()
+
+	// A clean stop removes the log's mark from the checkpoint, so the test puts back what a crash would have left.
+	file := filepath.Join(c.Dirs[0], "checkpoint.hwm")
+	var running []byte
+	testenv.Eventually(t, "the log is marked", func() bool {
+		running, _ = os.ReadFile(file)
+		return holdingMarks(running) == 1
+	})
+	for _, i := range []int{1, 2, 0} {
+		c.Brokers[i].Stop()
+	}
+	harness.Must(t, os.WriteFile(file, running, 0o600))
+
+	if stale, err := broker.ForceNewQuorum(t.Context(), c.Dirs[0]); err != nil || len(stale) > 0 {
+		t.Fatalf("%+v, %v", stale, err)
+	}
+	c.Start(0)
+	for _, i := range []int{1, 2} {
+		harness.Must(t, os.RemoveAll(c.Dirs[i]))
+	}
+	c.Start(1, 2)
+	wantValues(t, c.Client(kgo.ConsumeTopics("orders")), "kept")
 }
 
 // One of three brokers forces a new quorum, and the other two return with their disks. If they start first, they form
