@@ -40,8 +40,8 @@ func apiVersions(r *request) (listen.Pending, error) {
 		if f.Name == meta.RemoteStorage && !image.Tiered() {
 			continue
 		}
-		// A standalone broker has no controller, and therefore no autopilot.
-		if f.Name == meta.AutopilotVersion && r.s.Cluster == nil {
+		// A standalone broker has neither an autopilot nor replication.
+		if (f.Name == meta.AutopilotVersion || f.Name == meta.ReplicationVersion) && r.s.Cluster == nil {
 			continue
 		}
 
