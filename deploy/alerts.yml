@@ -213,6 +213,16 @@ groups:
           summary: "{{ $value }} brokers are fenced (down or not ready)"
           do: "streambus cluster lists them. Start them, or unregister any that will not return. See docs/operations/cluster.md."
 
+      # Each of three equal disks is the last to flush for about a third of the time, and a pause hits few scrapes. So the
+      # rule needs a lag in three quarters of the scrapes.
+      - alert: StreamBusDiskLags
+        expr: quantile_over_time(0.25, streambus_unflushed_committed_seconds[15m]) > 0.005
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} lags by {{ $value | humanizeDuration }} or more, so the newest committed records are on one disk less"
+          do: "Compare streambus_commit_seconds of the brokers, and check iostat -x 1. See docs/operations/troubleshooting.md#one-disk-lags."
+
       - alert: StreamBusBrokerDemoted
         expr: streambus_demoted > 0
         for: 5m

@@ -24,6 +24,21 @@ tests:
         eval_time: 6m
         exp_samples: [{labels: '{alertname="StreamBusBrokerDemoted",pod="streambus-1"}', value: 1}]
 
+  - name: only a disk that lags for long alerts
+    interval: 1m
+    input_series:
+      # a steady disk, and one of three equally slow disks
+      - {series: 'streambus_unflushed_committed_seconds{namespace="shop",pod="streambus-0"}', values: 0.001+0x40}
+      - {series: 'streambus_unflushed_committed_seconds{namespace="shop",pod="streambus-1"}', values: 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0 0.02 0 0}
+      # a pause at the first scrape, and a long one later
+      - {series: 'streambus_unflushed_committed_seconds{namespace="shop",pod="streambus-2"}', values: 0.4 0+0x18 2 4 0+0x18}
+      # a disk that takes 10 ms from the fifth minute on, and is idle at one scrape
+      - {series: 'streambus_unflushed_committed_seconds{namespace="shop",pod="streambus-3"}', values: 0+0x4 0.012+0x14 0 0.012+0x19}
+    promql_expr_test:
+      - expr: count by (pod) (count_over_time(ALERTS{alertname="StreamBusDiskLags",alertstate="firing"}[40m]))
+        eval_time: 38m
+        exp_samples: [{labels: '{pod="streambus-3"}', value: 1}]
+
   - name: certificates alert in the last fifth of their lifetime, but no more than 14 days ahead
     interval: 1m
     input_series:

@@ -114,6 +114,14 @@ var Native = []*Def{
 		"Time for which an open transaction has held the last stable offset, and so read_committed consumers, at the same "+
 			"offset. Only the leader reports it, from the second scrape that finds it there.", "topic", "partition"),
 	def("streambus_partition_size_bytes", Gauge, "Size of the partition's segments.", "topic", "partition"),
+	def("streambus_partition_unflushed_committed_bytes", Gauge,
+		"Bytes of committed batches that this in-sync replica holds only in memory, while other replicas have flushed them. "+
+			"A replica without any has no series.", "topic", "partition"),
+	def("streambus_partition_unflushed_committed_seconds", Gauge,
+		"How long the oldest of those batches has waited for its flush.", "topic", "partition"),
+	def("streambus_unflushed_committed_bytes", Gauge, "The sum of streambus_partition_unflushed_committed_bytes on this broker."),
+	def("streambus_unflushed_committed_seconds", Gauge,
+		"The maximum of streambus_partition_unflushed_committed_seconds on this broker, or 0. It shows how far this disk lags behind the others."),
 	def("streambus_topics", Gauge, "Topics, including internal topics."),
 	def("streambus_partitions", Gauge, "Replicas on this broker, excluding offline ones."),
 	def("streambus_partitions_offline", Gauge,

@@ -35,6 +35,7 @@ func (g *Gatherer) native(e *emitter) {
 	e.listener(r)
 	local := e.topics(r)
 	e.stalls(&g.stalls, r.Topics.All())
+	e.unflushed(r.Topics.All())
 	e.replicas(r, local)
 	e.capacity(r, local)
 	e.cluster(r.cluster(local))
