@@ -23,25 +23,37 @@ const (
 	minSize = 512 << 20 // XFS needs 300 MiB
 )
 
-// limits delays each request by a fixed latency, after two token buckets. It is pure.
+// limits delays each request by a fixed latency, after two token buckets, and until the end of a pause. It is pure.
 type limits struct {
 	throughput, iops int64
 	latency          time.Duration
+	// The volume completes nothing for pause in every period of the wall clock, from offset on.
+	pause, period, offset time.Duration
 
 	bytesAt, opsAt time.Time // when each bucket is empty again
 }
 
 func parseLimits(text string) (l limits, err error) {
-	if text == "cloud" {
-		text = cloud
+	f := strings.Split(text, ",")
+	if f[0] == "cloud" {
+		f = append(strings.Split(cloud, ","), f[1:]...)
 	}
-	if f := strings.Split(text, ","); len(f) == 3 {
+	if len(f) == 3 || len(f) == 4 {
 		l.throughput, _ = checks.ParseBytes(f[0]) // an error leaves 0
 		l.iops, _ = strconv.ParseInt(f[1], 10, 64)
 		l.latency, err = time.ParseDuration(f[2])
 	}
 	if err != nil || l.throughput < 1e6 || l.iops <= 0 || l.latency < 0 {
 		return l, fmt.Errorf("-limits %s: want cloud, or a throughput of at least 1MB/s, IOPS and a latency, such as %s", text, cloud)
+	}
+
+	if len(f) == 4 {
+		pause, period, _ := strings.Cut(f[3], "/")
+		l.pause, _ = time.ParseDuration(pause) // an error leaves 0
+		l.period, _ = time.ParseDuration(period)
+		if l.pause <= 0 || l.period <= l.pause {
+			return l, fmt.Errorf("-limits %s: want a pause and a longer period at the end, such as cloud,100ms/6s", text)
+		}
 	}
 	return l, nil
 }
@@ -55,7 +67,11 @@ func parseSize(text string) (int64, error) {
 }
 
 func (l *limits) String() string {
-	return fmt.Sprintf("model with %g MB/s, %d IOPS and %v of latency", float64(l.throughput)/1e6, l.iops, l.latency)
+	s := fmt.Sprintf("model with %g MB/s, %d IOPS and %v of latency", float64(l.throughput)/1e6, l.iops, l.latency)
+	if l.pause > 0 {
+		s += fmt.Sprintf(", which pauses for %v in every %v", l.pause, l.period)
+	}
+	return s
 }
 
 // due returns when a request completes. Requests complete in order.
@@ -72,5 +88,11 @@ func (l *limits) due(now time.Time, size int) time.Time {
 	}
 	take(&l.bytesAt, int64(size), l.throughput)
 	take(&l.opsAt, int64(size+opBytes-1)/opBytes, l.iops)
-	return start.Add(l.latency)
+
+	due := start.Add(l.latency)
+	if l.pause > 0 {
+		sincePause := (time.Duration(due.UnixNano()) - l.offset) % l.period
+		due = due.Add(max(l.pause-sincePause, 0))
+	}
+	return due
 }

@@ -16,7 +16,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strings"
 	"syscall"
+	"time"
 )
 
 const help = `volume runs a command with TMPDIR on a model of a cloud's network volume.
@@ -29,7 +31,10 @@ memory, takes some CPU, and is gone when the command ends. It needs root, /dev/f
 
 Flags:
   -limits LIMITS   THROUGHPUT,IOPS,LATENCY, such as 1000MB/s,16000,1ms; or cloud, the default: ` + cloud + `
-  -size SIZE       default 8GiB
+                   A further PAUSE/PERIOD, as in cloud,100ms/6s, stops the volume for 100 ms in every 6 s.
+                   Repeat the flag for several volumes, which pause in turn. TMPDIR is on the first, and
+                   ` + dirsEnv + ` lists them all, separated by colons.
+  -size SIZE       of each volume; default 8GiB
   -fs TYPE         ext4 (default) or xfs
 
 The exit code is the command's, or 2 if the volume could not be set up.
@@ -38,6 +43,8 @@ The exit code is the command's, or 2 if the volume could not be set up.
 const (
 	// describedEnv tells bench/record about the volume.
 	describedEnv = "STREAMBUS_BENCH_VOLUME"
+	// dirsEnv lists the directories of all volumes.
+	dirsEnv = "STREAMBUS_BENCH_VOLUME_DIRS"
 	// privateEnv marks the process that has its own mount namespace, whose mounts end with it.
 	privateEnv = "STREAMBUS_BENCH_VOLUME_PRIVATE"
 )
@@ -56,7 +63,7 @@ func main() {
 
 // request is the parsed command line.
 type request struct {
-	limits  limits
+	volumes []limits
 	size    int64
 	fs      string
 	command []string
@@ -65,13 +72,27 @@ type request struct {
 func parse(args []string) (q request, err error) {
 	f := flag.NewFlagSet("volume", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	limits, size := f.String("limits", "cloud", ""), f.String("size", "8GiB", "")
+	var volumes []string
+	f.Func("limits", "", func(text string) error {
+		volumes = append(volumes, text)
+		return nil
+	})
+	size := f.String("size", "8GiB", "")
 	f.StringVar(&q.fs, "fs", "ext4", "")
 	if err := f.Parse(args); err != nil {
 		return q, err
 	}
-	if q.limits, err = parseLimits(*limits); err != nil {
-		return q, err
+
+	if volumes == nil {
+		volumes = []string{"cloud"}
+	}
+	for i, text := range volumes {
+		l, err := parseLimits(text)
+		if err != nil {
+			return q, err
+		}
+		l.offset = l.period / time.Duration(len(volumes)) * time.Duration(i)
+		q.volumes = append(q.volumes, l)
 	}
 	if q.size, err = parseSize(*size); err != nil {
 		return q, err
@@ -101,8 +122,12 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return cmd.Run()
 	}
 	var m mounted
-	if err = m.mount(q); err == nil {
-		err = command(ctx, q.command, privateEnv+"=", "TMPDIR="+m.dir, describedEnv+"="+q.limits.String()).Run()
+	for i := 0; i < len(q.volumes) && err == nil; i++ {
+		err = m.mount(q, q.volumes[i])
+	}
+	if err == nil {
+		err = command(ctx, q.command, privateEnv+"=", "TMPDIR="+m.dirs[0], dirsEnv+"="+strings.Join(m.dirs, ":"),
+			describedEnv+"="+q.volumes[0].String()).Run()
 	}
 	if failed := m.remove(); failed != nil {
 		return errors.Join(err, failed)

@@ -26,9 +26,9 @@ var mkfsOptions = map[string][]string{
 	"xfs":  {"-q", "-K"},
 }
 
-// mounted is a volume, as far as it has been set up.
+// mounted is the volumes, as far as they have been set up.
 type mounted struct {
-	dir  string
+	dirs []string
 	undo []func() error
 }
 
@@ -42,18 +42,18 @@ func (m *mounted) remove() (err error) {
 	return err
 }
 
-func (m *mounted) mount(q request) error {
+func (m *mounted) mount(q request, l limits) error {
 	top, err := os.MkdirTemp(tempdir.OnDisk(), "volume-")
 	if err != nil {
 		return err
 	}
-	image := filepath.Join(top, "image")
-	m.dir = filepath.Join(top, "disk")
-	m.later(func() error { return errors.Join(os.Remove(m.dir), os.Remove(image), os.Remove(top)) })
-	if err := errors.Join(os.Mkdir(m.dir, 0o700), os.WriteFile(image, nil, 0o600)); err != nil {
+	image, dir := filepath.Join(top, "image"), filepath.Join(top, "disk")
+	m.dirs = append(m.dirs, dir)
+	m.later(func() error { return errors.Join(os.Remove(dir), os.Remove(image), os.Remove(top)) })
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(image, nil, 0o600)); err != nil {
 		return err
 	}
-	if err := m.serve(image, q); err != nil {
+	if err := m.serve(image, q, l); err != nil {
 		return err
 	}
 	device, err := tool("losetup", "--find", "--show", "--direct-io=on", image)
@@ -69,15 +69,15 @@ func (m *mounted) mount(q request) error {
 	if _, err := tool("mkfs."+q.fs, append(mkfsOptions[q.fs], device)...); err != nil {
 		return err
 	}
-	if _, err := tool("mount", device, m.dir); err != nil {
+	if _, err := tool("mount", device, dir); err != nil {
 		return err
 	}
-	m.later(m.unmount)
+	m.later(func() error { return unmount(dir) })
 	return nil
 }
 
 // serve mounts the FUSE file on image.
-func (m *mounted) serve(image string, q request) error {
+func (m *mounted) serve(image string, q request, l limits) error {
 	if fs, err := procfs.NewDefaultFS(); err == nil {
 		if info, err := fs.Meminfo(); err == nil && info.MemAvailableBytes != nil && *info.MemAvailableBytes < uint64(q.size)+1<<30 {
 			return fmt.Errorf("a volume of %s does not fit the available memory: pass a smaller -size", humanize.Bytes(q.size))
@@ -99,7 +99,7 @@ func (m *mounted) serve(image string, q request) error {
 		return fmt.Errorf("mount the FUSE file: %w", err)
 	}
 	m.later(func() error { return unix.Unmount(image, unix.MNT_DETACH) })
-	go (&server{fd, data, q.limits}).serve()
+	go (&server{fd, data, l}).serve()
 	return nil
 }
 
@@ -114,9 +114,9 @@ func (m *mounted) set(name, value string) error {
 }
 
 // unmount retries, because the kernel closes the files of a process's io_uring after the process has ended.
-func (m *mounted) unmount() (err error) {
+func unmount(dir string) (err error) {
 	for range 100 {
-		if _, err = tool("umount", m.dir); err == nil {
+		if _, err = tool("umount", dir); err == nil {
 			break
 		}
 		time.Sleep(100 * time.Millisecond)

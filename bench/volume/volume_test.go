@@ -32,10 +32,36 @@ func TestLimitsBindAfterTheBurst(t *testing.T) {
 	}
 }
 
+func TestVolumesPauseInTurn(t *testing.T) {
+	const ms = time.Millisecond
+	q, err := parse(strings.Fields("-limits cloud,100ms/6s -limits cloud,100ms/6s -limits 125MB/s,3000,1ms,100ms/6s true"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		at   time.Duration
+		want [3]time.Duration
+	}{
+		{30 * ms, [...]time.Duration{70 * ms, ms, ms}},
+		{100 * ms, [...]time.Duration{ms, ms, ms}},
+		{1999 * ms, [...]time.Duration{ms, 101 * ms, ms}},
+		{4090 * ms, [...]time.Duration{ms, ms, 10 * ms}},
+		{6000 * ms, [...]time.Duration{100 * ms, ms, ms}},
+	} {
+		now := time.Unix(600, 0).Add(c.at)
+		for i := range q.volumes {
+			if got := q.volumes[i].due(now, 4096).Sub(now); got != c.want[i] {
+				t.Errorf("at %v, a request to volume %d takes %v, want %v", c.at, i, got, c.want[i])
+			}
+		}
+	}
+}
+
 func TestBadArgumentsAreNamed(t *testing.T) {
 	for args, want := range map[string]string{
 		"-limits 125MB/s true": "-limits", "-limits 125MB/s,0,1ms true": "-limits", "-limits fast,1,1ms true": "-limits",
 		"-limits 1GB/s,1,1 true": "-limits", "-size 1MiB true": "-size", "-fs vfat true": "-fs", "-fs xfs": "command",
+		"-limits cloud,100ms true": "period", "-limits cloud,1s/1s true": "period", "-limits cloud,0s/1s true": "pause",
 	} {
 		if _, err := parse(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", args, err)
