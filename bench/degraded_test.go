@@ -157,7 +157,8 @@ func (c *trio) steady(ctx context.Context, b *testing.B) <-chan time.Duration {
 }
 
 // BenchmarkDegraded_SlowDisk adds 200 ms to each write and each sync of one broker of three, under a steady acks=all load.
-// recovery-s is the time from then until the median latency stays within twice the healthy one for five seconds in a row.
+// Its figures are medians of each second's latencies. From the fault until the broker is demoted, first-p50-ms is the first
+// of them, slow-p50-ms their median and worst-p50-ms the highest. The demotion proves that the disk was slow.
 func BenchmarkDegraded_SlowDisk(b *testing.B) {
 	for _, role := range []string{"follower", "controller"} {
 		b.Run("slow="+role, func(b *testing.B) {
@@ -177,23 +178,22 @@ func BenchmarkDegraded_SlowDisk(b *testing.B) {
 			}
 			_, err = c.failpoints[slow].WriteString("2 delay=200ms full=false skew=0s\n")
 			check(b, err)
-			var before, after []time.Duration
-			for len(after) < 5 {
-				if after = append(after, <-medians); after[len(after)-1] > 2*healthy {
-					before, after = append(before, after...), nil
-				}
+			before := []time.Duration{<-medians}
+			for c.demoted(b) == 0 {
 				if len(before) > 40 {
-					b.Fatalf("the latency has not returned to twice %v: %v", healthy, before)
+					b.Fatalf("the slow broker has not been demoted; the latencies were %v", before)
 				}
+				before = append(before, <-medians)
 			}
-			if len(before) == 0 {
-				b.Fatal("the slow disk had no effect")
-			}
+			after := medianOf([]time.Duration{<-medians, <-medians, <-medians, <-medians, <-medians})
+
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(milliseconds(healthy), "healthy-p50-ms")
+			b.ReportMetric(milliseconds(before[0]), "first-p50-ms")
 			b.ReportMetric(milliseconds(medianOf(before)), "slow-p50-ms")
-			b.ReportMetric(milliseconds(medianOf(after)), "demoted-p50-ms")
-			b.ReportMetric(float64(len(before)), "recovery-s")
+			b.ReportMetric(milliseconds(slices.Max(before)), "worst-p50-ms")
+			b.ReportMetric(milliseconds(after), "demoted-p50-ms")
+			b.ReportMetric(float64(len(before)), "demotion-s")
 		})
 	}
 }

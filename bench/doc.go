@@ -17,6 +17,7 @@
 //	BenchmarkTargets                the loads of the performance targets; `make benchmark-targets`
 //	BenchmarkTLS_Produce, _Consume  TLS against plaintext
 //	BenchmarkDegraded_…             acks=all latency beside a slow disk or a catch-up; `make benchmark-degraded`
+//	BenchmarkVolumes                a cluster on volumes that pause or are slow; `make benchmark-volumes`
 //	BenchmarkShare_Kafka            a share group against Apache Kafka; `make benchmark-share`
 //	BenchmarkBroker_Idle            memory and CPU without clients
 //	BenchmarkBroker_Start           startup time after a clean shutdown; -gib=10 for more data

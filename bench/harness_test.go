@@ -156,9 +156,14 @@ func (c setup) startProcesses(b testing.TB, settings []string) *server {
 		commands, err = harness.StreamBusCluster(program(b), c.replicas, append(settings, fmt.Sprint("min.insync.replicas=", c.replicas))...)
 		check(b, err)
 	}
+	return c.startNodes(b, commands, slices.Repeat([]string{scratch}, len(commands)))
+}
+
+// startNodes runs each command under its directory, and waits until all are ready.
+func (c setup) startNodes(b testing.TB, commands []harness.Command, dirs []string) *server {
 	s := &server{}
-	for _, command := range commands {
-		p, err := harness.Start(scratch, command)
+	for i, command := range commands {
+		p, err := harness.Start(dirs[i], command)
 		check(b, err)
 		s.nodes = append(s.nodes, p)
 	}

@@ -94,6 +94,15 @@ benchmark-degraded: build ## acks=all latency beside a slow disk and beside a ca
 	@$(KEPT) -name degraded -- -run '^$$' -bench '^BenchmarkDegraded_' -benchtime 1x -count 3 -timeout 20m ./bench \
 		-args -degraded $(if $(OTHER),-degraded.other="$(abspath $(OTHER))")
 
+.PHONY: benchmark-volumes
+benchmark-volumes: BENCHTIME ?= 12s
+benchmark-volumes: COUNT ?= 3
+benchmark-volumes: build ## latency of three brokers with TLS on model volumes that are steady, pause or are slow, about 3 minutes; needs root; BENCHTIME=12s COUNT=3 RECORD=1
+	@echo '== volumes: three brokers, each on a model of a network volume'
+	$(GO) build -o bin/ ./bench/volume
+	$(GO) test -c -o bin/bench.test -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) ./bench
+	@$(KEPT) -name volumes -exec -- sh bench/volumes.sh -program bin/streambus -round $(BENCHTIME) -test.benchtime $(COUNT)x
+
 # FEATURE runs one group of benchmarks as a suite of its own: $(call FEATURE,name,regexp,benchtime,packages and flags).
 FEATURE = $(KEPT) -name $(1) -- -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(or $(value BENCH),$(2))' -benchtime $(3) -count $(COUNT) -timeout 60m $(4)
 

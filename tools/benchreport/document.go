@@ -68,6 +68,7 @@ func document(dir string) (*doc, error) {
 	d.sweep()
 	d.caveats(kafka)
 	d.answer(hardware)
+	d.volumes()
 	d.sentences("Degraded brokers", "One broker of three has a fault, and producers use `acks=all` "+method("degraded-brokers")+".", degraded)
 	d.sentences("Features", "Each feature has a suite of its own "+method("features")+".", features)
 	d.preflight()

@@ -175,6 +175,22 @@ func TestPartialFailoverRunNamesEachRowsBuild(t *testing.T) {
 	wantAll(t, pageOf(t, dir), "| 37 ms | 10.1 s | 5 and 3 | [c-b.txt](", "| 45 ms | not measured | 7 and 0 | [c-a.txt](")
 }
 
+func TestVolumesHaveTheirTable(t *testing.T) {
+	dir := t.TempDir()
+	if strings.Contains(pageOf(t, dir), "cloud volumes") {
+		t.Error("the page has the section without a run")
+	}
+	var lines []string
+	for _, m := range regexp.MustCompile(`(?m)^run (\S+)`).FindAllStringSubmatch(textOf(t, "../../bench/volumes.sh"), -1) {
+		lines = append(lines, "BenchmarkVolumes/disks="+m[1]+"-2 3 3400 p50-us 16000 p99-us 21000 p99.9-us 0.5 cores")
+	}
+	record(t, dir, "v.txt", "2026-01-01T00:00:00Z", lines...)
+	page := pageOf(t, dir)
+	for _, c := range volumeCases {
+		wantAll(t, page, "| "+c.title+" | 3.4 ms | 16 ms | 21 ms | 0.5 cores |")
+	}
+}
+
 func TestOtherBuildsAreNotPublished(t *testing.T) {
 	dir := t.TempDir()
 	record(t, dir, "a.txt", "2026-01-01T00:00:00Z", "BenchmarkDegraded_CatchUp/release=other 1 4462 p50-ms",

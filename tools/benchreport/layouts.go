@@ -55,6 +55,7 @@ var layouts = []layout{
 	{"Concurrent_Consumers", "Concurrent consumers, beside a bare sendfile", throughputBeside("sendfile")},
 	{"E2E_Latency", "End-to-end latency, beside a bare server", latencyBeside("sink")},
 	{"Targets", "End-to-end latency", []labelled{p50, p99, {"cores", "cores"}, {"late-p99-us", "generator's p99 delay"}}},
+	{"Volumes", "End-to-end latency of three brokers on model volumes", []labelled{p50, p99, {"p99.9-us", "p99.9"}, {"cores", "cores"}}},
 	{"Targets", "One client at full speed", []labelled{mbps, records}},
 	{"TLS_Produce", "Producing over TLS in bursts, beside plaintext", throughputBeside("plaintext")},
 	{"TLS_Consume", "Consuming over TLS, beside plaintext", throughputBeside("plaintext")},

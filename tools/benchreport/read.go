@@ -242,5 +242,5 @@ var leading = []string{"MB/s", "records/s", "consumed/s", "p50-us", "p95-us", "p
 	"e2e-p99-us", "e2e-p99.9-us", "p50-ms", "p99-ms", "kafka-p50-ms", "p50-records/s", "kafka-p50-records/s", "times",
 	"kafka-times", "CPU-s/GB", "CPU-s/Mrecord", "cores", "peak-RSS-MiB",
 	"ms", "kfake-ms", "baseline-ms", "median-ms", "max-ms", "baseline-p99-ms", "searching-p99-ms", "%p99-increase", "%core",
-	"healthy-p50-ms", "slow-p50-ms", "demoted-p50-ms", "recovery-s", "demoted",
+	"healthy-p50-ms", "first-p50-ms", "slow-p50-ms", "worst-p50-ms", "demoted-p50-ms", "demotion-s", "demoted",
 	"jobs/s", "%-of-ideal", "ready-s", "loaded-s", "cost-%", "MiB/s", "baseline-MiB/s", "peak-MiB", "cpu-ns/op", "ns/op", "B/op", "allocs/op"}

@@ -11,8 +11,8 @@ type sentence struct{ bench, text string }
 var figureReference = regexp.MustCompile(`\{[^}]+\}`)
 
 var degraded = []sentence{
-	{"Degraded_SlowDisk/slow=follower", "**Slow disk.** When each write and sync of a follower takes 200 ms longer, the median " +
-		"latency rises from {healthy-p50-ms} to {slow-p50-ms}. It recovers after {recovery-s}"},
+	{"Degraded_SlowDisk/slow=follower", "**Slow disk.** When each write and sync of one broker takes 200 ms longer, the median " +
+		"latency is {slow-p50-ms}, against {healthy-p50-ms} before the fault and {demoted-p50-ms} after the broker's demotion"},
 	{"Degraded_CatchUp/release=this", "**Catch-up.** While a broker copies 100 MB over a link of 40 Mbit/s, the median " +
 		"latency of a quiet partition rises from {healthy-p50-ms} to {p50-ms}"},
 }
