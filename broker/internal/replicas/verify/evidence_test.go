@@ -20,6 +20,8 @@ func (l leaderLog) StartOffset() batch.Offset { return l.start }
 func (leaderLog) FlushedEnd() batch.Offset    { return 100 }
 func (leaderLog) EndOffset() batch.Offset     { return 100 }
 
+func (leaderLog) EpochBefore(batch.Offset) batch.Epoch { return 3 }
+
 func (leaderLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 	if e < 3 {
 		return e, 0, true
