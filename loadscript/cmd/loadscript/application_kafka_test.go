@@ -23,6 +23,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/cluster/drill"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -101,7 +102,7 @@ func (a application) runScript(t *testing.T, source, reason string, flags ...str
 	// A busy machine can delay the generator, which says nothing about the application.
 	reasons := slices.DeleteFunc(slices.Clone(res.Verdict.Reasons), func(r string) bool { return strings.Contains(r, "invalid: generator") })
 	if len(reasons) != min(len(reason), 1) || !strings.Contains(strings.Join(reasons, ""), reason) {
-		_ = report.WriteVerdict(&stderr, &res, nil, false)
+		_ = output.WriteVerdict(&stderr, &res, nil, false)
 		t.Errorf("want the reason %q:\n%s", reason, &stderr)
 	}
 	return &res.Scenarios[0]

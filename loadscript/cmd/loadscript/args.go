@@ -17,10 +17,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
 	"github.com/streambus/streambus/loadscript/internal/plan/diag"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/omb"
 	"github.com/streambus/streambus/wire/client"
@@ -310,7 +310,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	s, err := f.read(ctx, path, settings, stderr)
 	if err := loadError(ctx, path, err, stderr); err != nil {
 		if unknown := unknownSettings(cmd, path, s); unknown != nil {
-			report.Printf(stderr, "\nloadscript: %s\n", unknown)
+			output.Printf(stderr, "\nloadscript: %s\n", unknown)
 		}
 		return nil, err
 	}
@@ -352,7 +352,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 		if n.Warning {
 			label = "warning"
 		}
-		report.Printf(stderr, "%s:%d:%d: %s: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, label, n.Message)
+		output.Printf(stderr, "%s:%d:%d: %s: %s\n", n.Pos.File, n.Pos.Line, n.Pos.Column, label, n.Message)
 	}
 	return out, nil
 }

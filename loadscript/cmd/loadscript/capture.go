@@ -19,11 +19,11 @@ import (
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/recorder"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
 	"github.com/streambus/streambus/loadscript/internal/records/datafile"
 	"github.com/streambus/streambus/loadscript/internal/records/mask"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
@@ -100,7 +100,7 @@ func (f *captureFlags) run(ctx context.Context, args []string, stdout, stderr io
 		return usagef("%s exists: choose another --out, or pass --force to replace it", path)
 	}
 	if time.Until(opts.To) > 0 {
-		report.Printf(stderr, "waiting until %s\n", opts.To.Format(time.RFC3339))
+		output.Printf(stderr, "waiting until %s\n", opts.To.Format(time.RFC3339))
 	}
 	index, err := writeCapture(ctx, path, opts, stderr)
 	if err == nil {
@@ -206,14 +206,14 @@ func writeCapture(ctx context.Context, path string, opts recorder.Options, stder
 		return nil, err
 	}
 	if result.Unstable > 0 {
-		report.Printf(stderr, "loadscript: note: an open transaction hides the last %s of the range; "+
+		output.Printf(stderr, "loadscript: note: an open transaction hides the last %s of the range; "+
 			"capture again once it has ended\n", text.Plural(int(result.Unstable), "offset"))
 	}
 	for _, note := range result.Notes {
-		report.Printf(stderr, "loadscript: note: %s\n", note)
+		output.Printf(stderr, "loadscript: note: %s\n", note)
 	}
 	for _, warning := range result.Warnings {
-		report.Printf(stderr, "loadscript: warning: %s\n", warning)
+		output.Printf(stderr, "loadscript: warning: %s\n", warning)
 	}
 	if result.Records == 0 {
 		return nil, usagef("the topics have no records in that range: check --from and --to")
@@ -231,13 +231,13 @@ func writeCapture(ctx context.Context, path string, opts recorder.Options, stder
 
 func printCapture(w io.Writer, path string, x *capture.Index) {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
-	report.Printf(w, "%s: %s from %s to %s\n", path, text.Plural(int(x.Records), "record"), at(x.First), at(x.Last))
+	output.Printf(w, "%s: %s from %s to %s\n", path, text.Plural(int(x.Records), "record"), at(x.First), at(x.Last))
 	var targets []string
 	for _, name := range slices.Sorted(maps.Keys(x.Source.Partitions)) {
 		t := cmp.Or(x.Topics[name], &capture.Topic{})
-		report.Printf(w, "  %s: %s in %s\n", name, text.Plural(int(t.Records), "record"), text.Plural(int(x.Source.Partitions[name]), "partition"))
+		output.Printf(w, "  %s: %s in %s\n", name, text.Plural(int(t.Records), "record"), text.Plural(int(x.Source.Partitions[name]), "partition"))
 		if n := len(x.Metadata[name].Schemas); n > 0 {
-			report.Printf(w, "    with %s\n", text.Plural(n, "schema"))
+			output.Printf(w, "    with %s\n", text.Plural(n, "schema"))
 		}
 		if t.Records > 0 {
 			targets = append(targets, fmt.Sprintf("%q: %q", name, name+"-replay"))

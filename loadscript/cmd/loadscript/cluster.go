@@ -16,8 +16,8 @@ import (
 	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
@@ -148,7 +148,7 @@ func diagnostics(problems []plan.Problem) script.Errors {
 }
 
 // startCluster starts the run's cluster, with its logs in the results directory.
-func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progress *report.Progress) (*cluster.Cluster, error) {
+func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progress *output.Progress) (*cluster.Cluster, error) {
 	dir := opts.Out
 	if dir == "" {
 		dir = os.TempDir()

@@ -17,9 +17,9 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/diag"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/docgen"
 	"github.com/streambus/streambus/wire/client"
@@ -101,7 +101,7 @@ func scriptHelp(cmd *cobra.Command, cl commandLine, f *scriptFlags, stdout, stde
 	text.WriteString(flagsAfterParams(cmd, declared))
 	_, _ = io.WriteString(stdout, columns.Help(text.String(), columns.Of(stdout)))
 	if loadErr != nil {
-		report.Printf(stderr, "\nthis script has errors, so the list may be incomplete: run `loadscript check %s`\n", path)
+		output.Printf(stderr, "\nthis script has errors, so the list may be incomplete: run `loadscript check %s`\n", path)
 	}
 	return nil
 }
@@ -294,7 +294,7 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 	worst := plan.ExitPass
 	for _, path := range cl.scripts {
 		if strings.HasSuffix(path, script.TestSuffix) { // matched by *.star
-			report.Printf(stdout, "%s: test file; run it with `loadscript test`\n", path)
+			output.Printf(stdout, "%s: test file; run it with `loadscript test`\n", path)
 			continue
 		}
 		l, err := load(cmd.Context(), cmd, path, f, settings, stderr)
@@ -309,12 +309,12 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 				return err
 			}
 			if e.msg != "" {
-				report.Printf(stderr, "loadscript: %s\n", e.msg)
+				output.Printf(stderr, "loadscript: %s\n", e.msg)
 			}
 			worst = plan.Worse(worst, e.code)
 			continue
 		}
-		report.Printf(stdout, "%s: ok, %s\n", path, summary(l.plan))
+		output.Printf(stdout, "%s: ok, %s\n", path, summary(l.plan))
 	}
 	if worst != plan.ExitPass {
 		return &exit{code: worst}

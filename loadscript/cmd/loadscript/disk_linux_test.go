@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // On a full disk, the summary is still printed and the files are written elsewhere.
@@ -44,7 +44,7 @@ func TestRunPlanOnAFullDisk(t *testing.T) {
 	if !strings.Contains(out.String(), "300 acknowledged, 0 lost") || !strings.Contains(out.String(), spare) {
 		t.Errorf("the verdict, or where the report is now, is missing:\n%s", out.String())
 	}
-	if kept, err := filepath.Glob(filepath.Join(spare, "loadscript-results-*", report.ResultsFile)); err != nil || len(kept) != 1 {
+	if kept, err := filepath.Glob(filepath.Join(spare, "loadscript-results-*", output.ResultsFile)); err != nil || len(kept) != 1 {
 		t.Errorf("results kept elsewhere: %v, %v", kept, err)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/drill"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
 )
 
@@ -165,10 +165,10 @@ func (f *drillFlags) describe(w io.Writer) {
 		} else if f.restarts > 0 {
 			restarted = ", " + text.Plural(f.restarts, "broker") + " restarted,"
 		}
-		report.Printf(w, "\nthe last stage lasts until this command has exited%s and the cluster has recovered\n", restarted)
+		output.Printf(w, "\nthe last stage lasts until this command has exited%s and the cluster has recovered\n", restarted)
 		fmt.Fprintf(w, "  %s\n", f.while)
 	case f.rolls:
-		report.Printf(w, "\nthe last stage lasts until the %s hook has been applied to every broker in turn\n", f.hooks.Applies(f.hooks.Faults()[0]))
+		output.Printf(w, "\nthe last stage lasts until the %s hook has been applied to every broker in turn\n", f.hooks.Applies(f.hooks.Faults()[0]))
 	case len(f.hooks) > 0:
 		fmt.Fprintf(w, "\nhooks apply the kill and restart faults\n")
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
@@ -91,7 +92,7 @@ func TestABInterleaves(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	dir := t.TempDir()
 	stale := filepath.Join(dir, "base", "3") // of an earlier run with more repetitions
-	if err := report.WriteFiles(stale, &report.Results{Schema: report.SchemaVersion}); err != nil {
+	if err := output.WriteFiles(stale, &report.Results{Schema: report.SchemaVersion}); err != nil {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
@@ -100,7 +101,7 @@ func TestABInterleaves(t *testing.T) {
 		Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
-	if _, err := report.ReadResults(stale); err == nil {
+	if _, err := output.ReadResults(stale); err == nil {
 		t.Error("an earlier run's results are still there")
 	}
 	at := -1
@@ -110,7 +111,7 @@ func TestABInterleaves(t *testing.T) {
 			t.Errorf("%s ran out of order:\n%s", d, out.String())
 		}
 		at = i
-		if _, err := report.ReadResults(filepath.Join(dir, d)); err != nil {
+		if _, err := output.ReadResults(filepath.Join(dir, d)); err != nil {
 			t.Error(err)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/textfile"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
@@ -124,7 +124,7 @@ func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) pl
 	switch {
 	case changed && f.write:
 		if err := writeBack(name, formatted); err != nil {
-			report.Printf(stderr, "loadscript: %v\n", err)
+			output.Printf(stderr, "loadscript: %v\n", err)
 			return plan.ExitInternal
 		}
 	case changed && (f.list || f.diff):

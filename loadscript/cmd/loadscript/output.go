@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -35,7 +36,7 @@ func serveReport(port string, p *plan.Plan, stderr io.Writer) (*live.Report, err
 	if err != nil {
 		return nil, usagef("--live-report %s: %v: choose another port, or 0 for a free one", port, err)
 	}
-	report.Printf(stderr, "live report at %s\n", server.URL())
+	output.Printf(stderr, "live report at %s\n", server.URL())
 	return server, nil
 }
 
@@ -44,8 +45,8 @@ type outputs struct {
 	earlierLogs earlierLogs
 
 	sink        report.Sink // nil if there are no outputs
-	files       *report.Recorder
-	checkpoints *report.Checkpointer
+	files       *output.Recorder
+	checkpoints *output.Checkpointer
 	partial     *partialWriter // only with --segment
 	metrics     *live.Metrics
 	server      *live.Server
@@ -62,19 +63,19 @@ type outputs struct {
 // earlier run alone: see begin.
 func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, err error) {
 	o := &outputs{opts: opts, note: note}
-	var tee report.Tee
+	var tee output.Tee
 	defer func() {
 		if err != nil {
 			o.close(io.Discard) // report the original error
 		}
 	}()
 	if opts.Out != "" {
-		if err := report.PrepareDir(opts.Out); err != nil {
+		if err := output.PrepareDir(opts.Out); err != nil {
 			return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
 		}
-		o.files = report.NewRecorder(p)
+		o.files = output.NewRecorder(p)
 		tee = append(tee, o.files)
-		o.checkpoints = report.NewCheckpointer(opts.Out, func(err error) {
+		o.checkpoints = output.NewCheckpointer(opts.Out, func(err error) {
 			note("cannot save the partial results: " + describeFileError(err) + "; the run continues")
 		})
 		if opts.Segment.Of > 0 {
@@ -139,26 +140,26 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 	}
 	if o.pusher != nil {
 		if err := o.pusher.Close(); err != nil {
-			report.Printf(stderr, "loadscript: %v\n", err)
+			output.Printf(stderr, "loadscript: %v\n", err)
 		}
 		o.pusher = nil
 	}
 	if o.server != nil {
 		if err := o.server.Close(); err != nil {
-			report.Printf(stderr, "loadscript: stop metrics server: %v\n", err)
+			output.Printf(stderr, "loadscript: stop metrics server: %v\n", err)
 		}
 		o.server = nil
 	}
 	if o.partial != nil {
 		if err := o.partial.close(); err != nil {
-			report.Printf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", partialFile, describeFileError(err))
+			output.Printf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", partialFile, describeFileError(err))
 			o.code = plan.ExitInternal
 		}
 		o.partial = nil
 	}
 	if o.files != nil {
 		if err := errors.Join(o.beginErr, o.files.Close()); err != nil {
-			report.Printf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
+			output.Printf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
 			o.code = plan.ExitInternal
 		}
 		o.files = nil

@@ -18,6 +18,7 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -41,7 +42,7 @@ func TestAFullDiskFailsTheRun(t *testing.T) {
 		t.Skip("no /dev/full here")
 	}
 	dir := t.TempDir()
-	if err := os.Symlink("/dev/full", filepath.Join(dir, report.SeriesFile)); err != nil {
+	if err := os.Symlink("/dev/full", filepath.Join(dir, output.SeriesFile)); err != nil {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
@@ -51,11 +52,11 @@ func TestAFullDiskFailsTheRun(t *testing.T) {
 		!strings.Contains(out.String(), "acknowledged, 0 lost") {
 		t.Errorf("exit code %d\n%s", code, out.String())
 	}
-	if s := errs.String(); !strings.Contains(s, report.SeriesFile) || !strings.Contains(s, "no space left on device") ||
+	if s := errs.String(); !strings.Contains(s, output.SeriesFile) || !strings.Contains(s, "no space left on device") ||
 		!strings.Contains(s, "--out") {
 		t.Errorf("stderr: %s", s)
 	}
-	if st, err := os.Stat(filepath.Join(dir, report.PageFile)); err != nil || st.Size() == 0 {
+	if st, err := os.Stat(filepath.Join(dir, output.PageFile)); err != nil || st.Size() == 0 {
 		t.Errorf("the other files are not there: %v", err)
 	}
 }
@@ -135,7 +136,7 @@ func TestRefusedMergeLeavesEarlierResults(t *testing.T) {
 		t.Fatalf("run: exit code %d\n%s", code, &out)
 	}
 	opts.Out = all
-	if code := merge([]string{segment}, opts); code != plan.ExitPass || filesIn(all)[report.LatencyFile] == "" {
+	if code := merge([]string{segment}, opts); code != plan.ExitPass || filesIn(all)[output.LatencyFile] == "" {
 		t.Fatalf("merge: exit code %d\n%s", code, &out)
 	}
 	earlier := filesIn(all)
@@ -164,8 +165,8 @@ func TestOnlyARunThatIsNotRefusedReplacesEarlierResults(t *testing.T) {
 
 	opts.Unreachable = errors.New("no answer")
 	code := runPlan(t.Context(), tinyPlan(), opts)
-	res, err := report.ReadResults(dir)
-	if code != plan.ExitUnreachable || err != nil || res.Verdict.Pass || filesIn(dir)[report.SeriesFile] == earlier[report.SeriesFile] {
+	res, err := output.ReadResults(dir)
+	if code != plan.ExitUnreachable || err != nil || res.Verdict.Pass || filesIn(dir)[output.SeriesFile] == earlier[output.SeriesFile] {
 		t.Errorf("a failed run kept the earlier results: exit code %d, %v", code, err)
 	}
 }

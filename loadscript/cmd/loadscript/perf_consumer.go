@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/wire/client"
 )
@@ -143,7 +143,7 @@ func (f *consumerPerf) run(ctx context.Context, stdout, stderr io.Writer) error 
 	case err != nil && ctx.Err() == nil:
 		return &exit{code: plan.ExitUnreachable, msg: err.Error()}
 	case t.Records < f.records && ctx.Err() == nil:
-		report.Printf(stderr, "WARNING: only %d of %d records were read, because none arrived for %d ms; --timeout sets that limit\n",
+		output.Printf(stderr, "WARNING: only %d of %d records were read, because none arrived for %d ms; --timeout sets that limit\n",
 			t.Records, f.records, f.timeoutMs)
 	}
 	if t.At.After(reported.At) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/streambus/streambus/internal/properties"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -62,7 +62,7 @@ func (f *perfFlags) command(cmd *cobra.Command, run func(cmd *cobra.Command) err
 		}
 		flags.Visit(func(set *pflag.Flag) {
 			if strings.HasPrefix(set.Usage, noEffect) {
-				report.Printf(cmd.ErrOrStderr(), "loadscript: note: --%s %s\n", set.Name, set.Usage)
+				output.Printf(cmd.ErrOrStderr(), "loadscript: note: --%s %s\n", set.Name, set.Usage)
 			}
 		})
 		return run(cmd)

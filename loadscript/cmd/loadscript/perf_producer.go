@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -105,13 +106,13 @@ func (f *producerPerf) deliver(res *report.Results, opts runOptions) plan.ExitCo
 	}
 	_, err := io.WriteString(stdout, text)
 	if err == nil && f.printMetrics {
-		err = report.WriteVerdict(stdout, res, nil, colored(stdout))
+		err = output.WriteVerdict(stdout, res, nil, colored(stdout))
 	} else if err == nil && code != plan.ExitPass {
 		// Only the summary has the errors of the brokers.
-		err = report.WriteVerdict(opts.Stderr, res, nil, colored(opts.Stderr))
+		err = output.WriteVerdict(opts.Stderr, res, nil, colored(opts.Stderr))
 	}
 	if err != nil {
-		report.Printf(opts.Stderr, "loadscript: print summary: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: print summary: %v\n", err)
 		return plan.Worse(code, plan.ExitInternal)
 	}
 	return code

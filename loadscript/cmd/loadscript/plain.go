@@ -12,8 +12,8 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/wire/client"
@@ -106,6 +106,6 @@ func (f *scriptFlags) sampleTopic(ctx context.Context, topic string, notes io.Wr
 		f.unreachable = err
 		return s, nil
 	}
-	report.Printf(notes, "loadscript: note: the cluster does not respond, so this plan takes %s for a new topic\n", topic)
+	output.Printf(notes, "loadscript: note: the cluster does not respond, so this plan takes %s for a new topic\n", topic)
 	return s, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -68,9 +69,9 @@ func (c clientFiles) outcomes(notes io.Writer) (list []report.ClientProperty) {
 			list = append(list, report.ClientProperty{File: p.Path, Line: o.Line, Name: o.Name, Value: o.Value,
 				Status: string(o.Status), Reason: o.Reason})
 			if o.Status != client.Applied {
-				report.Printf(notes, "%s: note: %s is not applied: %s\n", p.Place(o.Line), cmp.Or(o.Name, "this line"), o.Reason)
+				output.Printf(notes, "%s: note: %s is not applied: %s\n", p.Place(o.Line), cmp.Or(o.Name, "this line"), o.Reason)
 			} else if o.Reason != "" {
-				report.Printf(notes, "%s: note: %s is applied %s\n", p.Place(o.Line), o.Name, o.Reason)
+				output.Printf(notes, "%s: note: %s is applied %s\n", p.Place(o.Line), o.Name, o.Reason)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -47,7 +47,7 @@ func TestRunWithCommandConfig(t *testing.T) {
 	if err := cmd.Execute(); err != nil || !fromRack.Load() {
 		t.Fatalf("%v; fetched with the rack: %v\n%s%s", err, fromRack.Load(), &notes, &printed)
 	}
-	want := map[string]string{report.ResultsFile: `"no effect"`, report.PageFile: "PLAIN: applied"}
+	want := map[string]string{output.ResultsFile: `"no effect"`, output.PageFile: "PLAIN: applied"}
 	files, _ := filepath.Glob(filepath.Join(out, "*.*"))
 	for _, path := range files {
 		b, err := os.ReadFile(path)

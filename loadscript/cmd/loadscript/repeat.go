@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // repeatFlags holds --repeat and --ab.
@@ -100,21 +100,21 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) (c
 			fmt.Fprintf(one.Stdout, "run %d of %d%s", i*len(sides)+j+1, m.repeat*len(sides), end)
 			c := runPlan(ctx, p, one)
 			code = plan.Worse(code, c)
-			if c.Refusal() || !exists(filepath.Join(one.Out, report.ResultsFile)) {
+			if c.Refusal() || !exists(filepath.Join(one.Out, output.ResultsFile)) {
 				return code // the run did not start, and neither would the next
 			}
 			done++
 		}
 	}
 	if ctx.Err() != nil {
-		report.Printf(opts.Stderr, "loadscript: stopped after %d of %d runs\n", done, m.repeat*len(sides))
+		output.Printf(opts.Stderr, "loadscript: stopped after %d of %d runs\n", done, m.repeat*len(sides))
 		code = plan.Worse(code, plan.ExitSignal)
 	}
 	if done < len(sides) {
 		return code // one side never ran, so there is nothing to summarize
 	}
 	if err := summarize(opts, root, groups); err != nil {
-		report.Printf(opts.Stderr, "loadscript: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: %v\n", err)
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code
@@ -122,7 +122,7 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) (c
 
 // removeEarlierResults removes the results that the repeated runs are about to replace in root.
 func (m *repeatFlags) removeEarlierResults(root string) error {
-	errs := []error{report.RemoveResults(root)}
+	errs := []error{output.RemoveResults(root)}
 	if len(m.sides) == 0 {
 		errs = append(errs, removeEarlierRuns(root))
 	}
@@ -144,10 +144,10 @@ func removeEarlierRuns(dir string) error {
 	if err != nil {
 		return nil // there are none, or the first run reports the error
 	}
-	errs := []error{report.RemoveResults(dir)}
+	errs := []error{output.RemoveResults(dir)}
 	for _, e := range entries {
 		if _, err := strconv.Atoi(e.Name()); err == nil && e.IsDir() {
-			errs = append(errs, report.RemoveResults(filepath.Join(dir, e.Name())))
+			errs = append(errs, output.RemoveResults(filepath.Join(dir, e.Name())))
 		}
 	}
 	return errors.Join(errs...)

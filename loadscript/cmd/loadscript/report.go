@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 func newReport(stdout io.Writer) *cobra.Command {
@@ -30,20 +30,20 @@ last checkpoint, and is marked as partial. The exit code reflects this command, 
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, dir := range args {
-				res, err := report.ReadResults(dir)
+				res, err := output.ReadResults(dir)
 				if errors.Is(err, fs.ErrNotExist) {
-					return usagef("%s contains no %s: is it a results directory of `loadscript run`?", dir, report.ResultsFile)
+					return usagef("%s contains no %s: is it a results directory of `loadscript run`?", dir, output.ResultsFile)
 				}
 				if err != nil {
 					return usagef("%s", strings.TrimPrefix(err.Error(), "report: "))
 				}
-				if err := report.WriteDerivedFiles(dir, res); err != nil {
+				if err := output.WriteDerivedFiles(dir, res); err != nil {
 					return &exit{code: plan.ExitInternal, msg: describeFileError(err)}
 				}
 				if quiet {
 					continue
 				}
-				if err := report.WriteVerdict(stdout, res, []string{"report   " + filepath.Join(dir, report.PageFile)},
+				if err := output.WriteVerdict(stdout, res, []string{"report   " + filepath.Join(dir, output.PageFile)},
 					colored(stdout)); err != nil {
 					return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("print summary: %v", err)}
 				}

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/internal/columns"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/diag"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // exit carries an exit code through cobra. If msg is empty, the error has already been printed.
@@ -33,7 +33,7 @@ func usagef(format string, args ...any) error {
 // execute runs one command line and returns the exit code of the process.
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.ExitCode {
 	if len(args) > 0 && strings.HasSuffix(args[0], ".star") {
-		report.Printf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0],
+		output.Printf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0],
 			strings.Join(args, " "))
 		return plan.ExitConfig
 	}
@@ -48,16 +48,16 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.
 		return plan.ExitPass
 	case errors.As(err, &e):
 		if e.msg != "" {
-			report.Printf(stderr, "loadscript: %s\n", e.msg)
+			output.Printf(stderr, "loadscript: %s\n", e.msg)
 		}
 		return e.code
 	default: // cobra's errors: unknown commands or flags, wrong argument counts
 		msg := strings.TrimSpace(err.Error())
-		report.Printf(stderr, "loadscript: %s\n", msg)
+		output.Printf(stderr, "loadscript: %s\n", msg)
 		if hint := unknownCommandHint(args, msg); hint != "" {
-			report.Printf(stderr, "  did you mean `%s`?\n", hint)
+			output.Printf(stderr, "  did you mean `%s`?\n", hint)
 		} else {
-			report.Printf(stderr, "  `loadscript --help` lists the commands\n")
+			output.Printf(stderr, "  `loadscript --help` lists the commands\n")
 		}
 		return plan.ExitConfig
 	}

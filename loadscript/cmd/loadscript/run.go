@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/shape"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
@@ -79,7 +80,7 @@ func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Results, plan.ExitCode) {
 	own, err := opts.ownCluster(p)
 	if err != nil {
-		report.Printf(opts.Stderr, "loadscript: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
 	if problems := p.CheckOn(opts.Drill.extend(capabilities(opts.Brokers, own))); len(problems) > 0 {
@@ -87,10 +88,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		return nil, plan.ExitScript
 	}
 	if err := opts.resolveSchemas(ctx, p); err != nil {
-		report.Printf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: --schema-registry: %v\n", err)
 		return nil, plan.ExitConfig
 	}
-	progress := report.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
+	progress := output.NewProgress(opts.Stderr, columns.ANSI(opts.Stderr), colored(opts.Stderr))
 	options := runner.Options{
 		Brokers: opts.Brokers, Security: opts.Security, OnlyNewTopics: opts.NewTopics, Prepare: opts.Prepare, SkipTopicCheck: opts.SkipTopicCheck,
 		Segment: opts.Segment, RunID: opts.RunID, Unreachable: opts.Unreachable, AllowCapturedTopic: opts.AllowCapturedTopic,
@@ -107,7 +108,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	out, err := openOutputs(p, opts, progress.Note)
 	if err != nil {
-		report.Printf(opts.Stderr, "loadscript: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
 	defer out.close(opts.Stderr) // idempotent
@@ -123,10 +124,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		defer out.earlierLogs.restore() // after the brokers have stopped
 		if c, err = startCluster(ctx, own, opts, progress); err != nil {
 			if ctx.Err() != nil {
-				report.Printf(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent\n")
+				output.Printf(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent\n")
 				return nil, plan.ExitSignal
 			}
-			report.Printf(opts.Stderr, "loadscript: %v\n", err)
+			output.Printf(opts.Stderr, "loadscript: %v\n", err)
 			if isConfigError(err) {
 				return nil, plan.ExitConfig
 			}
@@ -138,7 +139,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	closeLog, err := opts.Drill.use(ctx, &options, opts.Out)
 	if err != nil {
-		report.Printf(opts.Stderr, "loadscript: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
 	defer closeLog()
@@ -207,13 +208,13 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	if opts.Out != "" {
 		dir, err := writeFiles(opts.Out, res)
 		if err != nil {
-			report.Printf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n",
+			output.Printf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n",
 				describeFileError(err))
 		}
 		if dir != "" {
 			files = []string{
-				"report   " + filepath.Join(dir, report.PageFile),
-				"results  " + filepath.Join(dir, report.ResultsFile),
+				"report   " + filepath.Join(dir, output.PageFile),
+				"results  " + filepath.Join(dir, output.ResultsFile),
 			}
 		}
 	}
@@ -221,22 +222,22 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	var err error
 	switch {
 	case opts.Brief:
-		err = report.WriteBrief(opts.Stdout, res, opts.Out, colored(opts.Stdout))
+		err = output.WriteBrief(opts.Stdout, res, opts.Out, colored(opts.Stdout))
 	case opts.Format == "json":
-		err = report.WriteJSON(opts.Stdout, res)
+		err = output.WriteJSON(opts.Stdout, res)
 	case opts.Format == "kafka-perf":
-		err = report.WriteKafkaPerf(opts.Stdout, res)
+		err = output.WriteKafkaPerf(opts.Stdout, res)
 		for _, reason := range res.Verdict.Reasons { // Kafka's line has no place for a failure
-			report.Printf(opts.Stderr, "loadscript: %s\n", reason)
+			output.Printf(opts.Stderr, "loadscript: %s\n", reason)
 		}
-		if advice := res.SeedAdvice(); advice != "" && !opts.Quiet {
-			report.Printf(opts.Stderr, "loadscript: %s\n", advice)
+		if advice := output.SeedAdvice(res); advice != "" && !opts.Quiet {
+			output.Printf(opts.Stderr, "loadscript: %s\n", advice)
 		}
 	default:
-		err = report.WriteVerdict(opts.Stdout, res, files, colored(opts.Stdout))
+		err = output.WriteVerdict(opts.Stdout, res, files, colored(opts.Stdout))
 	}
 	if err != nil {
-		report.Printf(opts.Stderr, "loadscript: print summary: %v\n", err)
+		output.Printf(opts.Stderr, "loadscript: print summary: %v\n", err)
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code
@@ -246,10 +247,10 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 // directory, because the run may have taken hours. It returns the directory used, or "" if both failed, and any error.
 // A refused run writes nothing over earlier results.
 func writeFiles(dir string, res *report.Results) (string, error) {
-	if res.Refused && exists(filepath.Join(dir, report.ResultsFile)) {
+	if res.Refused && exists(filepath.Join(dir, output.ResultsFile)) {
 		return "", nil
 	}
-	err := report.WriteFiles(dir, res)
+	err := output.WriteFiles(dir, res)
 	if err == nil {
 		return dir, nil
 	}
@@ -260,7 +261,7 @@ func writeFiles(dir string, res *report.Results) (string, error) {
 	}
 	spare, tempErr := os.MkdirTemp("", "loadscript-results-")
 	if tempErr == nil {
-		tempErr = report.WriteFiles(spare, res)
+		tempErr = output.WriteFiles(spare, res)
 	}
 	if tempErr != nil {
 		return "", fmt.Errorf("%w%s; writing to a temporary directory also failed: %w", err, advice, tempErr)

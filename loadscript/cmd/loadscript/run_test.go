@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
@@ -58,7 +59,7 @@ func TestRunPlanAgainstBrokers(t *testing.T) {
 	if !strings.Contains(errs.String(), "tiny: preparing") {
 		t.Errorf("no progress on stderr: %q", errs.String())
 	}
-	for _, name := range []string{report.PageFile, report.ResultsFile, report.SeriesFile} {
+	for _, name := range []string{output.PageFile, output.ResultsFile, output.SeriesFile} {
 		if st, err := os.Stat(filepath.Join(dir, name)); err != nil || st.Size() == 0 {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -114,7 +115,7 @@ func TestRunPlanWhenBrokersGoAway(t *testing.T) {
 		t.Errorf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}
 	var res report.Results
-	if text, err := os.ReadFile(filepath.Join(dir, report.ResultsFile)); err != nil ||
+	if text, err := os.ReadFile(filepath.Join(dir, output.ResultsFile)); err != nil ||
 		json.Unmarshal(text, &res) != nil || res.Scenarios[0].Totals.Acked < 100 {
 		t.Errorf("the results so far are not kept: %v", err)
 	}

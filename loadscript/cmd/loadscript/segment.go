@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // segmentFlags holds --segment and its related flags.
@@ -142,7 +142,7 @@ func newMerge(stdout, stderr io.Writer) *cobra.Command {
 
 func merge(dirs []string, opts runOptions) plan.ExitCode {
 	fail := func(code plan.ExitCode, format string, a ...any) plan.ExitCode {
-		report.Printf(opts.Stderr, "loadscript: "+format+"\n", a...)
+		output.Printf(opts.Stderr, "loadscript: "+format+"\n", a...)
 		return code
 	}
 	var partials []*distributed.Partial
@@ -168,7 +168,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 
 	// Merge finds an unfinished segment only at its end, so the files are recorded apart from the earlier results.
 	var staged string
-	files, err := report.NewRecorder(partials[0].Plan()), report.PrepareDir(opts.Out)
+	files, err := output.NewRecorder(partials[0].Plan()), output.PrepareDir(opts.Out)
 	if err == nil {
 		staged, err = os.MkdirTemp(opts.Out, ".merge-")
 	}
@@ -186,7 +186,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 	if err != nil {
 		return fail(plan.ExitConfig, "%v", err)
 	}
-	if err := report.MoveRecording(staged, opts.Out); err != nil {
+	if err := output.MoveRecording(staged, opts.Out); err != nil {
 		return fail(plan.ExitInternal, "results directory %s: %s", opts.Out, describeFileError(err))
 	}
 	res.Version = programVersion()

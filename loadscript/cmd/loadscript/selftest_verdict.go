@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -146,7 +147,7 @@ func (c verdictCase) check(res *report.Results) error {
 func (c verdictCase) checkHeadline(res *report.Results) error {
 	var summary, page, junit strings.Builder
 	verdict, err := json.Marshal(res.Verdict)
-	err = errors.Join(err, report.WriteVerdict(&summary, res, nil, false), report.WritePage(&page, res), report.WriteJUnit(&junit, res))
+	err = errors.Join(err, output.WriteVerdict(&summary, res, nil, false), output.WritePage(&page, res), output.WriteJUnit(&junit, res))
 	if err != nil {
 		return err
 	}
@@ -175,9 +176,9 @@ func checkOutputsAgree(res *report.Results) error {
 		Errors   int `xml:"errors,attr"`
 	}
 	if err := errors.Join(
-		report.WriteVerdict(&summary, res, nil, false),
-		report.WriteJSON(&results, res), json.Unmarshal(results.Bytes(), &fromJSON),
-		report.WriteJUnit(&junit, res), xml.Unmarshal(junit.Bytes(), &fromXML),
+		output.WriteVerdict(&summary, res, nil, false),
+		output.WriteJSON(&results, res), json.Unmarshal(results.Bytes(), &fromJSON),
+		output.WriteJUnit(&junit, res), xml.Unmarshal(junit.Bytes(), &fromXML),
 	); err != nil {
 		return err
 	}

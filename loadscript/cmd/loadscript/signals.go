@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // duplicateWindow is the interval within which a second signal counts as a duplicate of the first. timeout(1) sends
@@ -43,7 +43,7 @@ func (p *process) printExitWarning() {
 		return
 	}
 	if text := (*f)(); text != "" {
-		report.Printf(os.Stderr, "loadscript: warning: %s\n", text)
+		output.Printf(os.Stderr, "loadscript: warning: %s\n", text)
 	}
 }
 

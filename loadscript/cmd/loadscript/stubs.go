@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/script/docgen"
 )
 
@@ -62,7 +62,7 @@ func writeStubs(dir string, stdout io.Writer) error {
 	for _, path := range []string{config, filepath.Join(dir, "pyproject.toml")} {
 		if old, err := os.ReadFile(path); err == nil {
 			if !strings.Contains(string(old), scriptPattern) {
-				report.Printf(stdout, "kept %s: add %s to Pyright's ignore list there\n", path, scriptPattern)
+				output.Printf(stdout, "kept %s: add %s to Pyright's ignore list there\n", path, scriptPattern)
 			}
 			return nil
 		}

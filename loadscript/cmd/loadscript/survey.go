@@ -10,7 +10,7 @@ import (
 
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/wire/client"
 )
@@ -38,6 +38,6 @@ func survey(ctx context.Context, w io.Writer, l *loaded, security client.Securit
 			notes = append(notes, wrong.Error())
 		}
 	}
-	_, err = io.WriteString(w, report.WrapLines("\non "+at+"\n  "+strings.Join(notes, "\n  ")+"\n", columns.Of(w)))
+	_, err = io.WriteString(w, output.WrapLines("\non "+at+"\n  "+strings.Join(notes, "\n  ")+"\n", columns.Of(w)))
 	return err
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/sweep"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script/threshold"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
@@ -82,13 +82,13 @@ func (f *sweepFlags) run(cmd *cobra.Command, cl commandLine, common *variantFlag
 	}
 	s := sweep.New(variants, opts)
 	for _, v := range variants {
-		report.Printf(stdout, "variant  %s\n", v.Name)
+		output.Printf(stdout, "variant  %s\n", v.Name)
 	}
-	report.Printf(stdout, "%s", s.Estimate())
+	output.Printf(stdout, "%s", s.Estimate())
 	if f.dryRun {
 		return nil
 	}
-	report.Printf(stdout, "to resume after an interruption, repeat the command with --out %s\n\n", opts.Dir)
+	output.Printf(stdout, "to resume after an interruption, repeat the command with --out %s\n\n", opts.Dir)
 	if err := s.Run(cmd.Context()); err != nil {
 		return &exit{code: plan.Worse(s.ExitCode(), plan.ExitInternal), msg: fmt.Sprintf("results directory %s: %s", opts.Dir, describeFileError(err))}
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
-	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
@@ -80,7 +80,7 @@ func (c *formatChooser) hasSchema() bool { return c.given["schema"]+c.given["sub
 func (c *formatChooser) valuesGiven() bool { return c.hasSchema() || c.given["size"] != "" }
 
 func (c *formatChooser) note(format string, args ...any) {
-	report.Printf(c.notes, "loadscript: note: %s\n", fmt.Sprintf(format, args...))
+	output.Printf(c.notes, "loadscript: note: %s\n", fmt.Sprintf(format, args...))
 }
 
 func (c *formatChooser) ofTopic(ctx context.Context, topic string) (key, value encoding, err error) {

@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/sweep"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -229,7 +230,7 @@ func checkVariant(v *sweep.Variant, opts runOptions) error {
 		return &exit{code: plan.ExitScript}
 	}
 	if len(opts.Brokers) == 0 && own.Kind == cluster.Kafka {
-		report.Printf(opts.Stderr, "loadscript: warning: variant %s starts a cold Kafka with a small JVM for each run, "+
+		output.Printf(opts.Stderr, "loadscript: warning: variant %s starts a cold Kafka with a small JVM for each run, "+
 			"which understates its performance: start Kafka yourself, and use --brokers\n", v.Name)
 	}
 	return nil
@@ -281,7 +282,7 @@ func (o runOptions) runPoint(ctx context.Context, p *plan.Plan, dir string) (*re
 	res, code := measure(ctx, p, o)
 	if res != nil {
 		if _, err := writeFiles(dir, res); err != nil { // fails the verdict
-			report.Printf(o.Stderr, "loadscript: the result files are incomplete: %s\n", describeFileError(err))
+			output.Printf(o.Stderr, "loadscript: the result files are incomplete: %s\n", describeFileError(err))
 		}
 	}
 	return res, code

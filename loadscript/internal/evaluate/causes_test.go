@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -133,7 +134,7 @@ func TestRunThatEndsInAnOutage(t *testing.T) {
 	ev := c.run(t, 47)
 	r := Checkpoint(ev.monitor, ev.metrics, ev.outcome, nil)
 	var page strings.Builder
-	if err := report.WriteLivePage(&page, &report.Results{Partial: true, Scenarios: []report.Scenario{r}}); err != nil {
+	if err := output.WriteLivePage(&page, &report.Results{Partial: true, Scenarios: []report.Scenario{r}}); err != nil {
 		t.Fatal(err)
 	}
 	if r.Recoveries[0].UnavailableNs != 7e9 || !strings.Contains(page.String(), "has now been without writes for 7.00") {

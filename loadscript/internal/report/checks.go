@@ -131,3 +131,42 @@ func (t *Threshold) Label() string {
 	}
 	return t.Expr
 }
+
+// ThresholdName returns a threshold's expression with its evaluation scope.
+func (s *Scenario) ThresholdName(i int) string {
+	t := &s.Thresholds[i]
+	name := t.Label()
+	if i >= len(s.Config.Thresholds) || s.Config.Thresholds[i].Expr != t.Expr {
+		return name // a default threshold, or results written by another tool
+	}
+	p := &s.Config.Thresholds[i]
+	if p.Window > 0 {
+		window := plan.FormatDuration(p.Window) + " window"
+		if p.OfWindows > 0 && p.OfWindows < 1 {
+			name += " in " + plan.FormatPercent(p.OfWindows) + " of the " + window + "s"
+		} else {
+			name += " in every " + window
+		}
+	}
+	if p.OutsideFaults {
+		name += ", outside faults"
+	}
+	return name
+}
+
+// detail returns Detail, or a general explanation for a weak trend in results that have none.
+func (t *Trend) detail() string {
+	if t.Weak && t.Detail == "" {
+		return "run too short for a reliable trend"
+	}
+	return t.Detail
+}
+
+// shownExamples is the number of violation examples shown before the rest are collapsed.
+const shownExamples = 3
+
+// Shown returns the examples that the page shows at once.
+func (c Check) Shown() []string { return c.Examples[:min(len(c.Examples), shownExamples)] }
+
+// Folded returns the other examples.
+func (c Check) Folded() []string { return c.Examples[min(len(c.Examples), shownExamples):] }

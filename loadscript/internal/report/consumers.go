@@ -2,12 +2,10 @@ package report
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -49,7 +47,7 @@ func (s *Scenario) Consumers() []Consumer {
 		hasLag := func(row Second) bool { return row.Lags[w.Group] > 0 }
 		if len(s.Watched) == 0 && slices.ContainsFunc(s.Series, hasLag) {
 			index[w.Group] = len(list)
-			list = append(list, Consumer{Group: w.Group, Consumed: unknown, Rate: unknown})
+			list = append(list, Consumer{Group: w.Group, Consumed: Unknown, Rate: Unknown})
 		}
 	}
 	for i := range s.Series {
@@ -78,7 +76,7 @@ func (s *Scenario) ownConsumers() (list []Consumer, index map[string]int) {
 		name := cmp.Or(f.Group, f.Topic.Name)
 		if _, ok := index[name]; !ok {
 			index[name] = len(list)
-			list = append(list, Consumer{Group: name, Consumed: unknown, Rate: unknown, MaxLag: unknown})
+			list = append(list, Consumer{Group: name, Consumed: Unknown, Rate: Unknown, MaxLag: Unknown})
 		}
 		c := &list[index[name]]
 		c.Members, c.Topics = c.Members+max(f.Members, 1), append(c.Topics, f.Topic.Name)
@@ -115,23 +113,14 @@ func (s *Scenario) measured(row *Second) bool {
 	return row.TNs > s.WarmupNs && (len(s.Stages) == 0 || s.Config.EndsByCount() || row.TNs-row.WidthNs < s.Stages[len(s.Stages)-1].EndNs)
 }
 
-// peakLag returns consume.lag.max.
-func (s *Scenario) peakLag() (most int64) {
+// PeakLag returns consume.lag.max.
+func (s *Scenario) PeakLag() (most int64) {
 	for i := range s.Series {
 		if row := &s.Series[i]; s.measured(row) {
 			most = max(most, row.Lag)
 		}
 	}
 	return most
-}
-
-// tabulatedConsumers returns the consumers, or none if the totals already describe the only one.
-func (s *Scenario) tabulatedConsumers() []Consumer {
-	list := s.Consumers()
-	if len(list) == 1 && !list[0].Watched && list[0].CatchUpNs == 0 && s.groupPart(list[0].Group) == nil {
-		return nil
-	}
-	return list
 }
 
 // WatchedDrain describes the wait for a watched group after the load.
@@ -175,73 +164,34 @@ func FormatPolled(ns int64) string {
 	return plan.FormatDuration(time.Duration(ns).Round(100 * time.Millisecond))
 }
 
-func (c *Consumer) resolution() string {
+func (c *Consumer) Resolution() string {
 	if c.ResolutionNs == 0 {
 		return "it made no commit"
 	}
 	return "resolution " + FormatPolled(c.ResolutionNs) + ", its commit interval"
 }
 
-func (c *Consumer) drainTime() string {
-	switch {
-	case !c.Awaited:
-		return "not awaited"
-	case !c.Drained:
-		return "> " + FormatPolled(c.DrainNs)
+// CatchUp is how one consume flow read its backlog.
+type CatchUp struct {
+	Consumer string `json:"consumer"`
+	Backlog  int64  `json:"backlog"` // records at the start
+	Left     int64  `json:"left"`    // those still unread at the end
+	TookNs   int64  `json:"took_ns"` // 0: it did not finish
+}
+
+// GroupPart returns the results of one of the scenario's own groups, or nil if it was not measured separately.
+func (s *Scenario) GroupPart(group string) *Part {
+	if i := slices.IndexFunc(s.Parts, func(p Part) bool { return p.Group == group }); i >= 0 {
+		return &s.Parts[i]
 	}
-	return FormatPolled(c.DrainNs)
+	return nil
 }
 
-func (c *Consumer) catchUpTime() string {
-	if c.CatchUpNs < 0 {
-		return "never"
-	}
-	return FormatPolled(c.CatchUpNs)
-}
-
-func watchedCards(s *Scenario) (list []card) {
-	for _, g := range s.Watched {
-		class := func(metric string) string {
-			for i, t := range s.Config.Thresholds {
-				if t.Metric == metric && t.Group == g.Group && i < len(s.Thresholds) && s.Thresholds[i].Failed() {
-					return "bad"
-				}
-			}
-			return ""
-		}
-		drain := card{"Drain time of " + g.Group, g.drainTime(), "longest catch-up: " + g.catchUpTime(), class("consume.drain_time")}
-		if g.FailedToDrain() {
-			drain.Class = "bad"
-		}
-		list = append(list,
-			card{"Rate of " + g.Group, FormatRate(g.Rate),
-				fmt.Sprintf("%s committed, %s written", humanize.Count(g.Consumed), humanize.Count(g.Written)), class("consume.rate")},
-			card{"Peak lag time of " + g.Group, FormatPolled(g.MaxLagNs), g.resolution(), class("consume.lag_time")}, drain)
-	}
-	return list
-}
-
-// watchedData is the time series of a watched group.
-type watchedData struct {
-	Name    string     `json:"name"`
-	Rate    []*float64 `json:"rate"`
-	LagTime []*float64 `json:"lagTime"`
-}
-
-func newWatchedData(s *Scenario, rows []Second) []watchedData {
-	list := []watchedData{}
-	for _, g := range s.Watched[:min(len(s.Watched), maxGroups)] {
-		values := func(of func(*Second, WatchedSecond) float64) []*float64 {
-			return column(rows, 3, func(r *Second) float64 {
-				if w, ok := r.Watched[g.Group]; ok {
-					return of(r, w)
-				}
-				return -1
-			})
-		}
-		list = append(list, watchedData{g.Group,
-			values(func(r *Second, w WatchedSecond) float64 { return perSecond(r, float64(w.Consumed)) }),
-			values(func(_ *Second, w WatchedSecond) float64 { return float64(w.LagNs) / 1e6 })})
+// TabulatedConsumers returns the consumers, or none if the totals already describe the only one.
+func (s *Scenario) TabulatedConsumers() []Consumer {
+	list := s.Consumers()
+	if len(list) == 1 && !list[0].Watched && list[0].CatchUpNs == 0 && s.GroupPart(list[0].Group) == nil {
+		return nil
 	}
 	return list
 }

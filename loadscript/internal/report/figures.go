@@ -58,13 +58,13 @@ func (s *Scenario) Figures() (list []Figure) {
 	if !s.Ran {
 		return nil
 	}
-	consumers := s.tabulatedConsumers()
+	consumers := s.TabulatedConsumers()
 	for _, m := range plan.Metrics() {
 		src := sources[m.Name]
-		if l := s.metric(m.Name); l != nil {
-			for _, c := range quantileColumns {
-				enough := l.Whole.Count > 0 && hist.Enough(l.Whole.Count, c.q)
-				list = append(list, Figure{Metric: m.Name, Stat: c.name, Unit: m.Unit, Value: when(enough, c.of(&l.Whole))})
+		if l := s.Metric(m.Name); l != nil {
+			for _, c := range QuantileColumns {
+				enough := l.Whole.Count > 0 && hist.Enough(l.Whole.Count, c.Quantile)
+				list = append(list, Figure{Metric: m.Name, Stat: c.Name, Unit: m.Unit, Value: when(enough, c.Of(&l.Whole))})
 			}
 		}
 		if src.total != nil && s.Config.HasFlowsFor(m) {
@@ -72,15 +72,15 @@ func (s *Scenario) Figures() (list []Figure) {
 		}
 		if src.consumer != nil {
 			for i := range consumers {
-				list = append(list, consumers[i].figure(m.Name))
+				list = append(list, consumers[i].Figure(m.Name))
 			}
 		}
 	}
 	return slices.DeleteFunc(list, func(f Figure) bool { return f.Value < 0 })
 }
 
-// figure returns the consumer's value of a metric that has one for each consumer.
-func (c *Consumer) figure(metric string) Figure {
+// Figure returns the consumer's value of a metric that has one for each consumer.
+func (c *Consumer) Figure(metric string) Figure {
 	m, _ := plan.LookupMetric(metric)
 	src := sources[metric]
 	return Figure{Metric: metric, Stat: src.stat, Group: c.Group, Unit: m.Unit, Value: src.consumer(c), Polled: c.Watched}
@@ -132,4 +132,28 @@ func (l *Live) Figures(sc *plan.Scenario) (list []Figure) {
 		}
 	}
 	return list
+}
+
+// Metric finds a metric by name; nil when the scenario has none of that name.
+func (s *Scenario) Metric(name string) *Metric {
+	for i := range s.Metrics {
+		if s.Metrics[i].Name == name {
+			return &s.Metrics[i]
+		}
+	}
+	return nil
+}
+
+// QuantileColumns are the columns of latency tables.
+var QuantileColumns = []struct {
+	Name     string
+	Quantile float64
+	Of       func(*Latency) int64
+}{
+	{"p50", .5, func(l *Latency) int64 { return l.P50Ns }},
+	{"p90", .9, func(l *Latency) int64 { return l.P90Ns }},
+	{"p95", .95, func(l *Latency) int64 { return l.P95Ns }},
+	{"p99", .99, func(l *Latency) int64 { return l.P99Ns }},
+	{"p99.9", .999, func(l *Latency) int64 { return l.P999Ns }},
+	{"max", 1, func(l *Latency) int64 { return l.MaxNs }},
 }

@@ -20,12 +20,12 @@ type source struct {
 	stat string
 }
 
-const unknown = -1
+const Unknown = -1
 
 // when returns v if it was measured.
 func when[T int64 | float64](measured bool, v T) float64 {
 	if !measured {
-		return unknown
+		return Unknown
 	}
 	return float64(v)
 }
@@ -41,19 +41,19 @@ var sources = map[string]source{
 	"reply.latency":        {latency: func(r *Second) Quantiles { return r.Reply }},
 
 	"produce.rate": {
-		gauge: func(r *Second) float64 { return perSecond(r, float64(r.Acked)) },
+		gauge: func(r *Second) float64 { return PerSecond(r, float64(r.Acked)) },
 		total: func(s *Scenario) float64 { return when(len(s.Config.Produce) > 0, s.Totals.AckedRate) },
 	},
 	"process.rate": {
-		gauge: func(r *Second) float64 { return perSecond(r, float64(r.Processed)) },
+		gauge: func(r *Second) float64 { return PerSecond(r, float64(r.Processed)) },
 		total: func(s *Scenario) float64 { return s.Totals.ProcessRate },
 	},
 	"consume.rate": {
-		gauge: func(r *Second) float64 { return perSecond(r, float64(r.Delivered)) },
+		gauge: func(r *Second) float64 { return PerSecond(r, float64(r.Delivered)) },
 		groupGauge: func(r *Second, group string) float64 {
 			own, isOwn := r.Groups[group]
 			watched, isWatched := r.Watched[group]
-			return when(isOwn || isWatched, perSecond(r, float64(own.Records+watched.Committed)))
+			return when(isOwn || isWatched, PerSecond(r, float64(own.Records+watched.Committed)))
 		},
 		total:    func(s *Scenario) float64 { return s.Totals.ConsumeRate },
 		consumer: func(c *Consumer) float64 { return c.Rate },
@@ -64,7 +64,7 @@ var sources = map[string]source{
 			lag, ok := r.Lags[group]
 			return when(ok, lag)
 		},
-		total:    func(s *Scenario) float64 { return float64(s.peakLag()) },
+		total:    func(s *Scenario) float64 { return float64(s.PeakLag()) },
 		consumer: func(c *Consumer) float64 { return float64(c.MaxLag) },
 		stat:     "max",
 	},
@@ -91,35 +91,35 @@ var sources = map[string]source{
 		count: func(r *Second) int64 { return r.Replies.Wrong },
 		total: func(s *Scenario) float64 {
 			wrong := replyTotal(func(r *Replies) int64 { return r.Wrong })(s)
-			return when(s.checksReplies() || wrong > 0, wrong)
+			return when(s.ChecksReplies() || wrong > 0, wrong)
 		},
 	},
 	"share.redeliveries": {total: shareTotal(func(v *ledger.ShareVerdict) int64 { return v.Redeliveries })},
 	"share.exhausted":    {total: shareTotal(func(v *ledger.ShareVerdict) int64 { return v.Exhausted })},
 
-	"errors.rate": {total: func(s *Scenario) float64 { return s.Totals.afterWarmup().ErrorsRate }},
+	"errors.rate": {total: func(s *Scenario) float64 { return s.Totals.AfterWarmup().ErrorsRate }},
 	"dropped": {
 		count: func(r *Second) int64 { return r.Dropped },
-		total: func(s *Scenario) float64 { return float64(s.Totals.afterWarmup().Dropped) },
+		total: func(s *Scenario) float64 { return float64(s.Totals.AfterWarmup().Dropped) },
 	},
 	"produce.unavailable": {stat: "max", total: (*Scenario).longestSilence},
 	"recovery.time":       {stat: "max", total: (*Scenario).slowestRecovery},
 
-	"produce.bytes":         {gauge: func(r *Second) float64 { return perSecond(r, float64(r.Bytes)) }},
-	"consume.bytes":         {gauge: func(r *Second) float64 { return perSecond(r, float64(r.ReadBytes)) }},
+	"produce.bytes":         {gauge: func(r *Second) float64 { return PerSecond(r, float64(r.Bytes)) }},
+	"consume.bytes":         {gauge: func(r *Second) float64 { return PerSecond(r, float64(r.ReadBytes)) }},
 	"produce.throttle_time": {gauge: func(r *Second) float64 { return float64(r.ProduceThrottleNs) }},
 	"consume.throttle_time": {gauge: func(r *Second) float64 { return float64(r.ConsumeThrottleNs) }},
 	"generator.cpu":         {gauge: func(r *Second) float64 { return r.GenCPU }},
 	"generator.gc_pause":    {gauge: func(r *Second) float64 { return float64(r.GCPauseNs) }},
-	"generator.memory.rss":  {gauge: func(r *Second) float64 { return known(float64(r.GenRSS)) }},
+	"generator.memory.rss":  {gauge: func(r *Second) float64 { return IfKnown(float64(r.GenRSS)) }},
 }
 
 func replyTotal(of func(*Replies) int64) func(*Scenario) float64 {
 	return func(s *Scenario) float64 {
 		if s.Replies == nil {
-			return unknown
+			return Unknown
 		}
-		return float64(of(s.Replies.afterWarmup()))
+		return float64(of(s.Replies.AfterWarmup()))
 	}
 }
 
@@ -141,18 +141,18 @@ func (s *Scenario) longestSilence() float64 {
 			longest = max(longest, q.EndNs-q.BeginNs)
 		}
 	}
-	return known(float64(longest))
+	return IfKnown(float64(longest))
 }
 
 // slowestRecovery is unknown if the run never recovered, or if the next fault interrupted the slowest recovery.
 func (s *Scenario) slowestRecovery() float64 {
-	worst, least := int64(unknown), int64(0)
+	worst, least := int64(Unknown), int64(0)
 	for i := range s.Recoveries {
 		switch took, known := s.Recoveries[i].Took(); {
 		case !known:
 			least = max(least, took)
 		case took < 0:
-			return unknown
+			return Unknown
 		default:
 			worst = max(worst, took)
 		}
@@ -163,7 +163,7 @@ func (s *Scenario) slowestRecovery() float64 {
 // Value returns a metric's value in the row, for one consumer if group is set. Only a latency needs stat. A broker
 // metric is that of the busiest broker.
 func (r *Second) Value(metric, stat, group string) (v float64, measured bool) {
-	v = unknown
+	v = Unknown
 	switch src := sources[metric]; {
 	case group != "":
 		if src.groupGauge != nil {
@@ -203,5 +203,20 @@ func (b Broker) Value(metric string) float64 {
 	case "broker.goroutines":
 		return float64(b.Goroutines)
 	}
-	return unknown
+	return Unknown
+}
+
+// IfKnown turns a zero that stands for "not measured" into -1.
+func IfKnown(v float64) float64 {
+	if v == 0 {
+		return -1
+	}
+	return v
+}
+
+func PerSecond(r *Second, n float64) float64 {
+	if r.WidthNs <= 0 {
+		return -1
+	}
+	return n / (float64(r.WidthNs) / 1e9)
 }

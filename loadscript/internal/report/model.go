@@ -54,29 +54,6 @@ type ClientProperty struct {
 	Reason string `json:"reason,omitempty"` // why it has no effect, or how it was applied
 }
 
-// outcome describes the property's value and status.
-func (p ClientProperty) outcome() string {
-	s := p.Status
-	if p.Reason != "" {
-		s += " (" + p.Reason + ")"
-	}
-	if p.Value != "" {
-		s = p.Value + ": " + s
-	}
-	return s
-}
-
-// word returns the verdict in one word.
-func (r *Results) word() string {
-	switch {
-	case r.Partial:
-		return "PARTIAL"
-	case r.Verdict.Pass:
-		return "PASS"
-	}
-	return "FAIL"
-}
-
 // Source is a file that the plan was built from.
 type Source struct {
 	Path   string `json:"path"`
@@ -206,8 +183,8 @@ type Stage struct {
 	Errors      int64   `json:"errors"`  // failed and unknown
 }
 
-// length is rounded for display, because a count at a rate can last any number of nanoseconds.
-func (s *Stage) length() time.Duration {
+// Length is rounded for display, because a count at a rate can last any number of nanoseconds.
+func (s *Stage) Length() time.Duration {
 	return time.Duration(s.EndNs - s.StartNs).Round(time.Millisecond)
 }
 
@@ -249,8 +226,8 @@ type WarmupTotals struct {
 	Dropped int64 `json:"dropped"`
 }
 
-// afterWarmup returns the totals with the errors and drops that thresholds count.
-func (t Totals) afterWarmup() Totals {
+// AfterWarmup returns the totals with the errors and drops that thresholds count.
+func (t Totals) AfterWarmup() Totals {
 	if w := t.Warmup; w != (WarmupTotals{}) {
 		t.Handed, t.Failed, t.Unknown, t.Dropped = t.Handed-w.Handed, t.Failed-w.Failed, t.Unknown-w.Unknown, t.Dropped-w.Dropped
 		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(max(t.Handed, 1))
@@ -615,3 +592,6 @@ type Snapshot struct {
 	Detail string        // progress of the setup or the verification; may be empty
 	Since  time.Duration // time since that phase started
 }
+
+// PartialReason begins the reason for which every checkpoint of a running scenario fails.
+const PartialReason = "the results end after "

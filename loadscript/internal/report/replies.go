@@ -1,12 +1,5 @@
 package report
 
-import (
-	"fmt"
-	"strings"
-
-	"github.com/streambus/streambus/internal/humanize"
-)
-
 // Replies counts the outcomes of a scenario's requests, warm-up included. A request counts once for each replies(…).
 type Replies struct {
 	Answered  int64 `json:"answered"`           // requests with all their replies within the timeout
@@ -31,59 +24,21 @@ type WarmupReplies struct {
 	Received int64 `json:"received"`
 }
 
-// afterWarmup returns the counts that thresholds have.
-func (r Replies) afterWarmup() *Replies {
+// AfterWarmup returns the counts that thresholds have.
+func (r Replies) AfterWarmup() *Replies {
 	w := r.Warmup
 	r.Answered, r.Missing, r.Repeated = r.Answered-w.Answered, r.Missing-w.Missing, r.Repeated-w.Repeated
 	r.Wrong, r.Received = r.Wrong-w.Wrong, r.Received-w.Received
 	return &r
 }
 
-// unmeasuredFailures describes failures that no threshold counts. A run without a warm-up can have them in its probes.
-const unmeasuredFailures = " more before the measurement"
-
-// withWarmup adds the failures of the probes and the warm-up to a text about those after them.
-func withWarmup(text string, failures int64) string {
-	if failures == 0 {
-		return text
-	}
-	return strings.TrimPrefix(text+"; ", "; ") + humanize.Count(failures) + unmeasuredFailures
-}
+// UnmeasuredFailures describes failures that no threshold counts. A run without a warm-up can have them in its probes.
+const UnmeasuredFailures = " more before the measurement"
 
 // ReplyTopic counts the replies to the load in one topic of a replies(…).
 type ReplyTopic struct {
 	Topic   string `json:"topic"`
 	Replies int64  `json:"replies"`
-}
-
-// checksReplies reports whether the script says what a reply must contain, or a reply was wrong regardless.
-func (s *Scenario) checksReplies() bool {
-	return s.Config.ChecksReplies() || (s.Replies != nil && s.Replies.Wrong > 0)
-}
-
-func (r *Replies) summary(checked bool) string {
-	count := func(all, warmup int64, what string) string {
-		if warmup == 0 {
-			return humanize.Count(all) + " " + what
-		}
-		return fmt.Sprintf("%s %s (%s)", humanize.Count(all-warmup), what, humanize.Count(warmup)+unmeasuredFailures)
-	}
-	text := fmt.Sprintf("%s, %s, %s unmatched", count(r.Missing, r.Warmup.Missing, "missing"),
-		count(r.Repeated, r.Warmup.Repeated, "repeated"), humanize.Count(r.Unmatched))
-	if checked {
-		text += ", " + count(r.Wrong, r.Warmup.Wrong, "wrong")
-	} else {
-		text += ", content not checked"
-	}
-	if len(r.Topics) > 1 {
-		separator := "; "
-		for _, t := range r.Topics {
-			text, separator = text+separator+humanize.Count(t.Replies)+" in "+t.Topic, ", "
-		}
-	} else if r.Filtered > 0 {
-		text += "; " + humanize.Count(r.Filtered) + " needed no reply"
-	}
-	return text
 }
 
 // ReplySecond is the share of Replies in one Second. A reply counts as missing in the second in which its timeout ends.
@@ -97,4 +52,9 @@ type ReplySecond struct {
 // Plus returns the sum of two rows' counts.
 func (r ReplySecond) Plus(next ReplySecond) ReplySecond {
 	return ReplySecond{r.Answered + next.Answered, r.Missing + next.Missing, r.Repeated + next.Repeated, r.Wrong + next.Wrong}
+}
+
+// ChecksReplies reports whether the script says what a reply must contain, or a reply was wrong regardless.
+func (s *Scenario) ChecksReplies() bool {
+	return s.Config.ChecksReplies() || (s.Replies != nil && s.Replies.Wrong > 0)
 }

@@ -1,12 +1,10 @@
 package report
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	preflight "github.com/streambus/streambus/bench/support/checks"
-	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -80,42 +78,4 @@ func (s *Scenario) Unaccounted() int64 {
 		n -= s.Ledger[i].UnknownSeen
 	}
 	return max(n, 0)
-}
-
-// violationsCard counts the violations, whether or not they fail the run. It is green only if every count was checked.
-func violationsCard(s *Scenario) card {
-	var count int64
-	var found, unchecked []string
-	class := "warn"
-	for i := range s.Invariants {
-		v := &s.Invariants[i]
-		count += v.Count
-		switch {
-		case v.Count > 0:
-			found = append(found, humanize.Count(v.Count)+" "+cmp.Or(v.Violation(), "of "+v.Name))
-		case s.Unchecked(v) && (v.Judged || v.Violation() != ""):
-			unchecked = append(unchecked, cmp.Or(v.Violation(), v.Name))
-		}
-		if v.Judged && !v.Pass {
-			class = "bad"
-		}
-	}
-	const name, all = "Invariant violations", "lost, duplicated, reordered, corrupted"
-	switch {
-	case count > 0:
-		return card{name, humanize.Count(count), strings.Join(found, ", "), class}
-	case s.Partial && len(s.Config.Verify) > 0:
-		return card{name, "none so far", "verified in full only at the end", "weak"}
-	case len(unchecked) > 0 || len(s.Invariants) == 0:
-		return card{name, "unknown", "not checked: " + cmp.Or(strings.Join(unchecked, ", "), all), class}
-	}
-	return card{name, "0", all, "good"}
-}
-
-// Violations formats one topic's count for the named invariant.
-func (s section) Violations(invariant string, count int64) string {
-	if count == 0 && slices.ContainsFunc(s.Invariants, func(v Invariant) bool { return v.Name == invariant && s.Unchecked(&v) }) {
-		return "not checked"
-	}
-	return humanize.Count(count)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -134,7 +135,7 @@ scenario("shop", produce("orders", value = order, %s), %s, %s)`, s.produce, s.ch
 func expectVerdict(t *testing.T, res *report.Results, code plan.ExitCode, says string) {
 	t.Helper()
 	var summary, page, junit strings.Builder
-	if err := errors.Join(report.WriteVerdict(&summary, res, nil, false), report.WritePage(&page, res), report.WriteJUnit(&junit, res)); err != nil {
+	if err := errors.Join(output.WriteVerdict(&summary, res, nil, false), output.WritePage(&page, res), output.WriteJUnit(&junit, res)); err != nil {
 		t.Fatal(err)
 	}
 	if res.Verdict.ExitCode != int(code) || (code == plan.ExitPass && (says == "") != (len(res.Verdict.Warnings) == 0)) {
@@ -258,7 +259,7 @@ func TestASearchReportsTheRateWithoutDivertedReplies(t *testing.T) {
 		load: `executor = find_max_rate("reply.latency.p50 < 200ms", start = "5/s", hold = "2s", tolerance = "50%")`}.test(t, 1)
 	expectVerdict(t, res, plan.ExitPass, "came in dead instead of out")
 	var summary strings.Builder
-	err := report.WriteVerdict(&summary, res, nil, false)
+	err := output.WriteVerdict(&summary, res, nil, false)
 	s := &res.Scenarios[0]
 	if err != nil || s.MaxRate != 20 || len(s.ApplicationWarnings()) != 1 || !strings.Contains(summary.String(), "without diverted replies: 10") {
 		t.Errorf("%v:\n%s", err, &summary)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -165,7 +166,7 @@ func TestApplicationVerdicts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			res := c.run(t, c.produce, c.scenario)
 			var summary, page strings.Builder
-			if err := errors.Join(report.WriteVerdict(&summary, res, nil, false), report.WritePage(&page, res)); err != nil {
+			if err := errors.Join(output.WriteVerdict(&summary, res, nil, false), output.WritePage(&page, res)); err != nil {
 				t.Fatal(err)
 			}
 			if res.Verdict.ExitCode != int(c.code) || !strings.Contains(summary.String(), c.says) {

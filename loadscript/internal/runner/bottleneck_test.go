@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
@@ -62,7 +63,7 @@ func (c planted) check(t *testing.T, res *report.Results) {
 	got := cmp.Or(res.Scenarios[0].Bottleneck, &report.Bottleneck{})
 	t.Log(got.Text)
 	var summary, page, junit strings.Builder
-	if err := errors.Join(report.WriteVerdict(&summary, res, nil, false), report.WritePage(&page, res), report.WriteJUnit(&junit, res)); err != nil {
+	if err := errors.Join(output.WriteVerdict(&summary, res, nil, false), output.WritePage(&page, res), output.WriteJUnit(&junit, res)); err != nil {
 		t.Fatal(err)
 	}
 	if !res.Scenarios[0].Ran || got.Cause != c.cause || !strings.Contains(got.Text, c.mentions) {

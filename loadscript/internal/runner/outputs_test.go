@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/compare"
 	"github.com/streambus/streambus/loadscript/internal/output/live"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -89,11 +90,11 @@ func renderAll(t *testing.T, res *report.Results) (o outputs) {
 		}
 		return b.String()
 	}
-	o.terminal = render(func(w io.Writer, r *report.Results) error { return report.WriteVerdict(w, r, nil, false) })
-	o.page = html.UnescapeString(render(report.WritePage))
+	o.terminal = render(func(w io.Writer, r *report.Results) error { return output.WriteVerdict(w, r, nil, false) })
+	o.page = html.UnescapeString(render(output.WritePage))
 	var reread report.Results
-	stored := []byte(render(report.WriteJSON))
-	err := errors.Join(xml.Unmarshal([]byte(render(report.WriteJUnit)), &o.junit), json.Unmarshal(stored, &o.json), json.Unmarshal(stored, &reread))
+	stored := []byte(render(output.WriteJSON))
+	err := errors.Join(xml.Unmarshal([]byte(render(output.WriteJUnit)), &o.junit), json.Unmarshal(stored, &o.json), json.Unmarshal(stored, &reread))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +204,7 @@ func TestOutputsAgree(t *testing.T) {
 		i := slices.IndexFunc(last.Figures, func(f report.Figure) bool { return f.Name() == name && f.Value > 0 })
 		for _, width := range []int{0, 80} {
 			var b strings.Builder
-			report.NewProgress(&b, width, false).Show(last)
+			output.NewProgress(&b, width, false).Show(last)
 			agree(name, map[string]bool{"the progress": i >= 0 && strings.Contains(b.String(), name+" "+last.Figures[i].Shown())})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -58,7 +59,7 @@ func TestThrottlingIsReported(t *testing.T) {
 					t.Errorf("notes:\n%s", notes)
 				}
 				var page bytes.Buffer
-				if err := report.WritePage(&page, res); err != nil || !strings.Contains(page.String(), `data-plot="throttle"`) {
+				if err := output.WritePage(&page, res); err != nil || !strings.Contains(page.String(), `data-plot="throttle"`) {
 					t.Errorf("the page has no plot of throttling (%v)", err)
 				}
 			})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/internal/testsupport/golden"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -212,7 +213,7 @@ func TestLoad(t *testing.T) {
 		}
 		r := run(rnd, time.Unix(1, 0).UTC(), 1, 2, .1)
 		r.RunID = name
-		if err := report.WriteFiles(filepath.Join(dir, name), r); err != nil {
+		if err := output.WriteFiles(filepath.Join(dir, name), r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -239,7 +240,7 @@ func TestLoad(t *testing.T) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, "cand-a", report.ResultsFile), []byte("{"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "cand-a", output.ResultsFile), []byte("{"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load([]string{filepath.Join(dir, "cand-a")}); err == nil || !strings.Contains(err.Error(), "corrupt") {

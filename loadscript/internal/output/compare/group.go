@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -37,7 +38,7 @@ func Load(args []string) ([]Group, error) {
 			g.Dirs = append(g.Dirs, dirs...)
 		}
 		for _, dir := range g.Dirs {
-			r, err := report.ReadResults(dir)
+			r, err := output.ReadResults(dir)
 			if err != nil {
 				return nil, err
 			}
@@ -62,7 +63,7 @@ func paths(arg string) []string {
 
 // resultDirs returns path if it contains results, and otherwise its subdirectories that do.
 func resultDirs(path string) ([]string, error) {
-	if _, err := os.Stat(filepath.Join(path, report.ResultsFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(path, output.ResultsFile)); err == nil {
 		return []string{path}, nil
 	}
 	entries, err := os.ReadDir(path)
@@ -75,13 +76,13 @@ func resultDirs(path string) ([]string, error) {
 	var dirs []string
 	for _, e := range entries {
 		dir := filepath.Join(path, e.Name())
-		if _, err := os.Stat(filepath.Join(dir, report.ResultsFile)); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, output.ResultsFile)); err == nil {
 			dirs = append(dirs, dir)
 		}
 	}
 	if len(dirs) == 0 {
 		return nil, fmt.Errorf("compare: %s and its subdirectories contain no %s: is it a results directory of `loadscript run`?",
-			path, report.ResultsFile)
+			path, output.ResultsFile)
 	}
 	slices.SortFunc(dirs, naturalOrder)
 	return dirs, nil

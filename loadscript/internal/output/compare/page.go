@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/internal/reportstyle"
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -115,7 +116,7 @@ func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 	style := reportstyle.CSS + pageCSS
 	page := comparePage{
 		Comparison: c, Style: template.CSS(style), Title: groups[0].Label,
-		CSP: fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", report.SourceHash(style)),
+		CSP: fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", output.SourceHash(style)),
 	}
 	code, reasons := Gate(c, groups)
 	page.Word, page.Class = pageVerdict(code)

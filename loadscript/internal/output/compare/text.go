@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/output"
 )
 
 // WriteJSON prints the comparison as JSON.
@@ -122,7 +122,7 @@ func writeRows(b *strings.Builder, rows []Row, width int) {
 		notes = append(notes, "the same in every run: "+strings.Join(same, ", "))
 	}
 	for _, note := range notes {
-		b.WriteString(report.WrapLines("  "+note+"\n", width))
+		b.WriteString(output.WrapLines("  "+note+"\n", width))
 	}
 }
 

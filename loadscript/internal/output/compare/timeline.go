@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -35,7 +36,7 @@ func timelines(a, b *Group, scenario string) (list []curveView) {
 	var rates, latencies []trace
 	eachRun(a, b, scenario, func(class string, s *report.Scenario) {
 		rate, latency := trace{class: class}, trace{class: class}
-		for _, p := range s.Timeline(timelinePoints) {
+		for _, p := range output.Timeline(s, timelinePoints) {
 			rate.points = append(rate.points, point{p.Seconds, p.Rate})
 			latency.points = append(latency.points, point{p.Seconds, p.P99Ms * 1e6})
 		}
@@ -92,7 +93,7 @@ func (v *curveView) timeAxis(end float64) scale {
 	for unit < 3600 && end > 120*unit {
 		unit *= 60
 	}
-	step := unit * report.RoundUp(max(end/unit/6, 1))
+	step := unit * output.RoundUp(max(end/unit/6, 1))
 	for t := 0.0; t <= end; t += step {
 		v.XTick = append(v.XTick, tick{x(t), plan.FormatDuration(time.Duration(t) * time.Second)})
 	}
@@ -101,7 +102,7 @@ func (v *curveView) timeAxis(end float64) scale {
 
 // rateAxis adds the ticks of a vertical axis from 0 to at least high records per second.
 func (v *curveView) rateAxis(high float64) scale {
-	step := report.RoundUp(max(high/5, 1))
+	step := output.RoundUp(max(high/5, 1))
 	top := math.Ceil(high/step) * step
 	y := func(rate float64) float64 { return curveY(rate / top) }
 	for rate := 0.0; rate <= top; rate += step {

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -79,7 +80,7 @@ func NewMetrics(p *plan.Plan, version string) *Metrics { return &Metrics{plan: p
 func (m *Metrics) Begin(name string, _ time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.scenarios = append(m.scenarios, &scenario{name: name, planned: report.Planned(m.plan, name), latency: map[string]*buckets{}})
+	m.scenarios = append(m.scenarios, &scenario{name: name, planned: output.Planned(m.plan, name), latency: map[string]*buckets{}})
 }
 
 // Second adds a second.
@@ -215,7 +216,7 @@ func (s *scenario) gauges(send func(*prometheus.Desc, prometheus.ValueType, floa
 		gauge(lagDesc, float64(row.Lag), "")
 	}
 	if s.planned != nil {
-		gauge(stageDesc, 1, report.PlannedStage(s.planned, *row, time.Duration(row.TNs)))
+		gauge(stageDesc, 1, output.PlannedStage(s.planned, *row, time.Duration(row.TNs)))
 	}
 	// Concurrent faults with the same name and target form one series.
 	in := map[[2]string]bool{}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -90,7 +91,7 @@ func (r *Report) show() {
 	}
 	old := r.current.Swap(&revision{replaced: make(chan struct{}), page: sync.OnceValues(func() (string, error) {
 		var page strings.Builder
-		err := report.WriteLivePage(&page, res)
+		err := output.WriteLivePage(&page, res)
 		return page.String(), err
 	})})
 	if old != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -184,8 +185,8 @@ func (s *Sweep) newCanvas() *canvas {
 		latencies = []float64{float64(time.Millisecond)}
 	}
 	// Neighboring round numbers differ by a factor of at most 2.5, so minNs is below all latencies.
-	c := &canvas{minNs: report.RoundUp(slices.Min(latencies) / 2.6), maxNs: report.RoundUp(slices.Max(latencies) * 1.1),
-		rateStep: report.RoundUp(rate / 6)}
+	c := &canvas{minNs: output.RoundUp(slices.Min(latencies) / 2.6), maxNs: output.RoundUp(slices.Max(latencies) * 1.1),
+		rateStep: output.RoundUp(rate / 6)}
 	c.maxRate = math.Ceil(rate/c.rateStep-0.05) * c.rateStep
 	return c
 }
@@ -204,7 +205,7 @@ func (c *canvas) axes(left float64, title string) {
 		fmt.Fprintf(c, `<path class="grid" d="M%.1f %dV%d"/>`, x, panelTop, panelBottom)
 		c.text("middle", x, panelBottom+18, strings.TrimSuffix(plan.FormatRate(i*c.rateStep), "/s"))
 	}
-	for ns := c.minNs; ns <= c.maxNs; ns = report.RoundUp(ns * 1.5) {
+	for ns := c.minNs; ns <= c.maxNs; ns = output.RoundUp(ns * 1.5) {
 		if decade := math.Log10(ns); c.maxNs/c.minNs <= 1000 || math.Abs(decade-math.Round(decade)) < 0.01 {
 			fmt.Fprintf(c, `<path class="grid" d="M%.1f %.1fh%d"/>`, left, c.y(ns), panelWidth)
 			c.text("end", left-8, c.y(ns)+4, time.Duration(ns).String())

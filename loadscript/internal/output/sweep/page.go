@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/reportstyle"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 var (
@@ -49,7 +49,7 @@ type variantView struct {
 func (s *Sweep) writePage(w io.Writer) error {
 	style, first := reportstyle.CSS+chartCSS+pageCSS, s.lines[0].Plan
 	p := page{Title: first.Script, Metric: s.metric, Style: template.CSS(style), SLO: s.slo(),
-		CSP:   fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", report.SourceHash(style)),
+		CSP:   fmt.Sprintf("default-src 'none'; style-src %s; base-uri 'none'; form-action 'none'", output.SourceHash(style)),
 		Facts: [][2]string{{"Runs per point", strconv.Itoa(s.opts.Repeat)}}}
 	p.Word, p.Meaning = s.verdict()
 	for _, stat := range panelStats {

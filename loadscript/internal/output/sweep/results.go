@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -65,7 +66,7 @@ func (s *Sweep) row(p *point) row {
 	}
 	for _, run := range p.runs {
 		if run.dir != "" {
-			r.Reports = append(r.Reports, run.dir+"/"+report.PageFile)
+			r.Reports = append(r.Reports, run.dir+"/"+output.PageFile)
 		}
 	}
 	return r
@@ -168,8 +169,8 @@ func (s *Sweep) writeCSV(w io.Writer) error {
 					highest = "at least"
 				}
 			}
-			rows = append(rows, slices.Concat([]string{report.TextCell(l.Name), rate, achieved, s.metric}, ms(f.p50), ms(f.p99),
-				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, report.TextCell(p.worst().detail), l.dir + "/" + rate}))
+			rows = append(rows, slices.Concat([]string{output.TextCell(l.Name), rate, achieved, s.metric}, ms(f.p50), ms(f.p99),
+				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, output.TextCell(p.worst().detail), l.dir + "/" + rate}))
 		}
 	}
 	return csv.NewWriter(w).WriteAll(rows)

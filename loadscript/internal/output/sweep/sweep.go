@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -48,7 +49,7 @@ func New(variants []Variant, o Options) *Sweep {
 		s.lines = append(s.lines, l)
 		dirs, _ := fs.Glob(os.DirFS(o.Dir), "runs/"+prefix+"*/*/*") // the pattern is well formed
 		for _, dir := range dirs {
-			res, err := report.ReadResults(filepath.Join(o.Dir, dir))
+			res, err := output.ReadResults(filepath.Join(o.Dir, dir))
 			rate, notRate := strconv.ParseFloat(path.Base(path.Dir(dir)), 64)
 			if err != nil || notRate != nil {
 				continue // the run is made again
@@ -199,7 +200,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 		if left.Assumed > 0 {
 			about = "about "
 		}
-		report.Printf(s.opts.Log, "run %d of %s%d (%[2]s%[4]s left): %s at %s\n", done, about, done-1+left.Runs,
+		output.Printf(s.opts.Log, "run %d of %s%d (%[2]s%[4]s left): %s at %s\n", done, about, done-1+left.Runs,
 			plan.FormatDuration(left.Load.Round(time.Second)), l.Name, report.FormatRate(rate))
 		res, code := l.Run(ctx, l.At(rate), full)
 		r := run{status: Failed, code: code, detail: "the run did not start: " + code.String()}
@@ -214,11 +215,11 @@ func (s *Sweep) Run(ctx context.Context) error {
 		}
 		if r.incident && r.status < Failed && disturbed[dir] < maxRetries {
 			disturbed[dir]++
-			report.Printf(s.opts.Log, "  discarded: %s\n", r.detail)
+			output.Printf(s.opts.Log, "  discarded: %s\n", r.detail)
 			return true
 		}
 		l.add(rate, r)
-		report.Printf(s.opts.Log, "  %s\n", s.row(&point{rate: rate, runs: []run{r}}).summary())
+		output.Printf(s.opts.Log, "  %s\n", s.row(&point{rate: rate, runs: []run{r}}).summary())
 		err = s.writeFiles()
 		return true
 	})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
@@ -179,8 +180,8 @@ func (m *model) variant() Variant {
 			m.spoil(res)
 		}
 		var b strings.Builder
-		if report.WriteJSON(&b, res) != nil || os.MkdirAll(dir, 0o755) != nil ||
-			os.WriteFile(filepath.Join(dir, report.ResultsFile), []byte(b.String()), 0o644) != nil {
+		if output.WriteJSON(&b, res) != nil || os.MkdirAll(dir, 0o755) != nil ||
+			os.WriteFile(filepath.Join(dir, output.ResultsFile), []byte(b.String()), 0o644) != nil {
 			return nil, plan.ExitInternal
 		}
 		return res, plan.ExitPass
