@@ -16,23 +16,34 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// awaitApplication begins to wait for the watched groups and the replies, alongside the run's own consumers. wait returns
+// awaitApplication begins to wait for the application under test, alongside the run's own consumers. wait returns
 // when that is over. All records must have their outcome.
 func (s *scenario) awaitApplication(ctx context.Context) (wait func()) {
 	limit := s.plan.Drain
 	if s.meter.monitor.IsAborted() || s.inFlight.records.Load() > 0 {
 		limit = min(limit, s.opts.Grace)
 	}
+	observers := inRole[Observer](s.flows)
 	var wg sync.WaitGroup
-	wg.Go(func() { s.watched.awaitDrain(ctx, limit) })
-	wg.Go(func() { s.replies.drain(ctx) })
+	for _, o := range observers {
+		wg.Go(func() { o.Drain(ctx, limit) })
+	}
+
 	deadline := time.Now().Add(limit)
 	return func() {
 		wg.Wait()
-		// A search goes on reading during its next trial, and finishes after its last.
+		// A search goes on observing during its next trial, and finishes after its last.
 		if !s.plan.Searches() {
-			s.outcome.Findings = append(s.outcome.Findings, s.replies.finish(ctx, deadline)...)
+			for _, o := range observers {
+				o.Finish(ctx, deadline)
+			}
 		}
+	}
+}
+
+func (s *scenario) resetObservers(ctx context.Context) {
+	for _, o := range inRole[Observer](s.flows) {
+		o.Reset(ctx)
 	}
 }
 
@@ -81,7 +92,7 @@ func (s *scenario) runVerifyHook(ctx context.Context) {
 	if s.inputs == nil {
 		return
 	}
-	s.opts.Progress(s.snapshot("running the verify hook"))
+	s.show("running the verify hook")
 	result := &evaluate.HookResult{}
 	var files InputFiles
 	dir, err := os.MkdirTemp("", "loadscript-inputs-")
@@ -107,22 +118,22 @@ func (s *scenario) runVerifyHook(ctx context.Context) {
 
 // restartApplication runs the application's hook. If group is set, it then waits until a new member has joined that
 // group, because a hook that restarts nothing would let any application pass. ctx ends with the load.
-func (x *execution) restartApplication(ctx context.Context, group string) (evidence string, err error) {
-	if x.opts.RestartApplication == nil {
+func (s *scenario) restartApplication(ctx context.Context, group string) (evidence string, err error) {
+	if s.opts.RestartApplication == nil {
 		return "", errors.New("the run has no application hook")
 	}
 	if group == "" {
-		return "the hook exited with 0", x.opts.RestartApplication(group)
+		return "the hook exited with 0", s.opts.RestartApplication(group)
 	}
-	before, err := kclient.DescribeGroup(ctx, x.conn, group, "")
+	before, err := kclient.DescribeGroup(ctx, s.conn, group, "")
 	if err != nil {
 		return "", fmt.Errorf("describing group %s: %w; without the group, the fault relies on the hook's exit code", group, err)
 	}
-	if err := x.opts.RestartApplication(group); err != nil {
+	if err := s.opts.RestartApplication(group); err != nil {
 		return "", err
 	}
 	for ctx.Err() == nil {
-		after, _ := kclient.DescribeGroup(ctx, x.conn, group, "") // An error leaves it without members.
+		after, _ := kclient.DescribeGroup(ctx, s.conn, group, "") // An error leaves it without members.
 		for member := range after.Assignment {
 			if _, old := before.Assignment[member]; !old {
 				return "a new member joined the group", nil

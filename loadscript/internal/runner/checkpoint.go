@@ -70,12 +70,8 @@ func (s *scenario) checkpoint(final bool) {
 	if s.checkpoints == nil || !s.checkpointer.due(time.Now(), count, final) {
 		return
 	}
-	o := &evaluate.Outcome{Topics: s.topicOutcomes(), ShareGroups: s.consumers.shareViolations(), ProbeRecords: s.outcome.ProbeRecords}
-	for _, f := range s.consumers {
-		o.Consumers = append(o.Consumers, f.outcome())
-	}
-	o.Entities = countEntities(s.shards)
-	s.collectApplication(o)
+	o := &evaluate.Outcome{Topics: s.topicOutcomes(), ProbeRecords: s.outcome.ProbeRecords}
+	collectRunning[Flow](s.flows, o)
 	r := evaluate.Checkpoint(s.meter.monitor, s.metrics, o, violations)
 	r.Started = s.checkpointer.started
 	s.checkpoints.update(s.position.index, r)

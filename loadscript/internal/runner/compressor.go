@@ -69,3 +69,18 @@ func (c zstdCompressor) Compress(dst *bytes.Buffer, src []byte, flags ...kgo.Com
 	dst.Grow(c.encoder.MaxEncodedSize(len(src)))
 	return c.encoder.EncodeAll(src, dst.AvailableBuffer()), kgo.CodecZstd
 }
+
+func codec(name string) kgo.CompressionCodec {
+	switch name {
+	case "gzip":
+		return kgo.GzipCompression()
+	case "snappy":
+		return kgo.SnappyCompression()
+	case "lz4":
+		return kgo.Lz4Compression()
+	case "zstd":
+		return kgo.ZstdCompression()
+	default:
+		return kgo.NoCompression()
+	}
+}

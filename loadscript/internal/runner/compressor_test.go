@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/records/gen"
 )
 
 // Compared with the client's default level, a small batch grows by at most a tenth, and a large one does not change.
@@ -33,6 +34,24 @@ func TestZstdKeepsTheSizeOfBatches(t *testing.T) {
 		}
 		if back, err := kgo.DefaultDecompressor().Decompress(got, codec); codec != kgo.CodecZstd || !bytes.Equal(back, orders[:size]) {
 			t.Errorf("%d bytes with codec %d decompress to %d: %v", size, codec, len(back), err)
+		}
+	}
+}
+
+func TestRandomLettersAreCompressed(t *testing.T) {
+	letters, err := gen.NewValues(plan.Value{Kind: plan.ValueBytes, Size: 1000, Letters: true}, 1, 0, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"gzip", "zstd"} {
+		compressor, err := newCompressor(&plan.Produce{Compression: name, JavaBatch: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		value := letters.Append(nil, 0)
+		out, codec := compressor.Compress(new(bytes.Buffer), value)
+		if back, err := kgo.DefaultDecompressor().Decompress(out, codec); len(out) > 700 || !bytes.Equal(back, value) {
+			t.Errorf("%s: %d bytes, which decompress to %d: %v", name, len(out), len(back), err)
 		}
 	}
 }

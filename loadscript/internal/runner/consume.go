@@ -1,12 +1,12 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,15 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/records/stamps"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // consumeFlow is one consume flow: the members of a group, or one direct reader.
@@ -72,15 +75,14 @@ type assignment struct {
 
 func (f *consumeFlow) name() string { return workload.ConsumerName(f.plan) }
 
-// openConsumers starts the members of all consume flows. They begin to fetch at once. probed holds the topics that
-// get a probe record in every partition.
-func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool) error {
+// openConsumers starts the members of all consume flows. They begin to fetch at once.
+func (s *consumeFlows) openConsumers(ctx *setup.IdleContext) error {
 	s.fixtures.Groups.DescribeAll(ctx, s.plan)
 	for i := range s.plan.Consume {
 		flow := &s.plan.Consume[i]
 		state := s.topics[flow.Topic.Name]
 		f := &consumeFlow{
-			run: s.execution, plan: flow, topic: state, unprobed: flow.Late || !probed[flow.Topic.Name],
+			run: s.execution, plan: flow, topic: state, unprobed: flow.Late || !state.Probed,
 			assignment: assignment{owners: map[int32]int{}, held: map[int]int{}, probed: map[int32]bool{}, seen: map[int32]bool{}},
 		}
 		if flow.Isolation == "read_committed" {
@@ -92,6 +94,7 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool)
 			f.limiter = &limiter{every: float64(time.Second) / flow.Rate}
 		}
 		s.consumers = append(s.consumers, f)
+
 		members := 1
 		if !s.opts.Segment.Owns(i) {
 			members = 0 // a direct reader runs in one segment only
@@ -105,6 +108,8 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool)
 			members = s.opts.Segment.Count(max(flow.Members, 1))
 			f.group = s.fixtures.Groups.Prepare(ctx, flow.Group, flow.Topic.Name, state.partitions, state.created)
 		}
+		s.register(f)
+
 		var err error
 		fresh := flow.Group == "" || s.fixtures.Groups.IsNew(f.group)
 		if f.from, err = f.startOffsets(ctx, fresh); err != nil {
@@ -119,7 +124,10 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool)
 			if f.process, err = newPipeline(f, s.topics[flow.Process.To.Name]); err != nil {
 				return err
 			}
+			s.Generators = append(s.Generators, flowGenerators{Topic: flow.Process.To.Name, Values: f.process.values})
 		}
+
+		// The members outlive the preparation.
 		f.work, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		topic, group := s.metrics.Submetric(flow.Topic.Name, ""), s.metrics.Submetric("", flow.Group)
 		for range 2 * runtime.GOMAXPROCS(0) {
@@ -136,6 +144,20 @@ func (s *scenario) openConsumers(ctx *setup.IdleContext, probed map[string]bool)
 		ctx.Progress(i+1, len(s.plan.Consume), "consume flows are open")
 	}
 	return nil
+}
+
+// register makes a flow known to the verifier and to faults.
+func (s *consumeFlows) register(f *consumeFlow) {
+	reader := topicReader{Ledger: f.reader, ReadCommitted: f.plan.Isolation == "read_committed"}
+	if f.share != nil {
+		reader.Ledger = nil
+	}
+	f.topic.Readers = append(f.topic.Readers, reader)
+
+	// A fault changes the first flow of a group that has several.
+	if _, known := s.Groups[f.plan.Group]; !known && f.plan.Group != "" {
+		s.Groups[f.plan.Group] = memberGroup{Name: f.group, Resize: f.resize}
+	}
 }
 
 func (m *member) clientOpts() []kgo.Opt {
@@ -287,11 +309,6 @@ func (f *consumeFlow) repeats(r *kgo.Record, stamp stamps.Stamp) bool {
 	return condition == stamps.Intact
 }
 
-// read passes a record to the ledger.
-func read(reader *ledger.Reader, r *kgo.Record, base int64) (stamps.Stamp, bool) {
-	return reader.Read(r.Partition, r.Offset+base, r.Key, r.Value, kclient.StampHeader(r))
-}
-
 // noteErrors records the errors of a poll and reports whether the topic was re-created.
 func (f *consumeFlow) noteErrors(fetches kgo.Fetches) (recreated bool) {
 	fetches.EachError(func(_ string, p int32, err error) {
@@ -315,18 +332,6 @@ func (f *consumeFlow) noteError(partition int32, err error) {
 	f.assignment.lastErr = err
 	f.assignment.mu.Unlock()
 	f.run.countError(err)
-}
-
-// isCorruptBatch reports whether the client failed to decode a batch. franz-go exports no error value for this.
-func isCorruptBatch(err error) bool {
-	text := err.Error()
-	return strings.Contains(text, "encoded crc") || strings.Contains(text, "too short to allow for a crc")
-}
-
-// isStorageError reports whether a broker cannot read its log because of a disk failure or corruption. Another replica
-// may take over.
-func isStorageError(err error) bool {
-	return errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.CorruptMessage)
 }
 
 // stop closes the members. It is idempotent.
@@ -469,4 +474,53 @@ func (f *consumeFlow) checkProtocol(ctx context.Context) error {
 			kclient.ErrUnreachable, f.name(), err)
 	}
 	return nil
+}
+
+// fetchOpts returns the options for a consumer's fetch settings.
+func fetchOpts(f plan.Fetch) []kgo.Opt {
+	most := cmp.Or(f.MaxBytes, plan.DefaultFetchBytes)
+	opts := []kgo.Opt{
+		kgo.FetchMaxWait(cmp.Or(f.MaxWait, plan.DefaultFetchWait)),
+		kgo.FetchMinBytes(int32(max(f.MinBytes, 1))),
+		kgo.FetchMaxBytes(int32(most)),
+		kgo.BrokerMaxReadBytes(int32(2 * max(most, plan.DefaultFetchBytes))), // a response may exceed its limit by a batch
+	}
+	if f.Rack != "" {
+		opts = append(opts, kgo.Rack(f.Rack))
+	}
+	if f.PartitionBytes > 0 {
+		opts = append(opts, kgo.FetchMaxPartitionBytes(int32(f.PartitionBytes)))
+	}
+	return opts
+}
+
+// fetchBytesHook counts the bytes of a client's fetch responses.
+type fetchBytesHook struct{ to *measure.Wire }
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (h fetchBytesHook) OnBrokerRead(_ kgo.BrokerMetadata, key int16, read int, _, _ time.Duration, _ error) {
+	if kmsg.Key(key) == kmsg.Fetch || kmsg.Key(key) == kmsg.ShareFetch {
+		h.to.Add(report.Wire{FetchBytes: int64(read)})
+	}
+}
+
+// outcome returns what the flow has achieved so far.
+func (f *consumeFlow) outcome() evaluate.Consumer {
+	c := evaluate.Consumer{
+		Plan: f.plan, Delivered: f.delivered.Load(), Bytes: f.bytes.Load(), Verified: f.reader.Count(),
+		Backlog: f.catchUp.size.Load(), BacklogLeft: f.backlog(), CatchUp: time.Duration(f.catchUp.took.Load()),
+	}
+	if f.inspector != nil {
+		c.Inspection = f.inspector.result()
+	}
+	if f.process != nil {
+		c.Processed, c.Unprocessed = f.process.total(), f.behind()
+	}
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	c.Rebalances = slices.Clone(f.assignment.rebalances)
+	if f.assignment.earlyRevoke { // it lasted the whole run
+		c.Rebalances = append(c.Rebalances, evaluate.Rebalance{Took: -1})
+	}
+	return c
 }

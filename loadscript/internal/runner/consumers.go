@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
@@ -75,25 +76,6 @@ func (fs consumers) pollEndOffsets(ctx context.Context, admin *kadm.Client) {
 	}
 }
 
-// lags returns the lag of each group or direct reader, summed over a group's topics, and the maximum.
-func (fs consumers) lags() (by map[string]int64, worst int64) {
-	for _, f := range fs {
-		if by == nil {
-			by = map[string]int64{}
-		}
-		lag := max(f.lag(f.topic.recordLag), f.catchUp.unsampled.Swap(0))
-		if f.plan.Group != "" {
-			by[f.plan.Group] += lag
-		} else {
-			by[f.topic.plan.Name] = max(by[f.topic.plan.Name], lag)
-		}
-	}
-	for _, lag := range by {
-		worst = max(worst, lag)
-	}
-	return by, worst
-}
-
 // resolveInDoubt fetches the committed offsets of groups with a transaction in doubt, until ctx ends.
 func (fs consumers) resolveInDoubt(ctx context.Context) {
 	for pace.Sleep(ctx, inDoubtPollInterval) == nil {
@@ -110,63 +92,6 @@ func (fs consumers) resolveInDoubt(ctx context.Context) {
 
 // inDoubtPollInterval is also the longest delay with which such a commit is noticed.
 const inDoubtPollInterval = 200 * time.Millisecond
-
-// changeMembers adds and removes members of a group, for fault.rebalance.
-func (fs consumers) changeMembers(_ context.Context, group string, join, leave int) error {
-	for _, f := range fs {
-		if f.plan.Group != group {
-			continue
-		}
-		if err := f.RemoveMembers(leave); err != nil {
-			return err
-		}
-		return f.AddMembers(join)
-	}
-	return fmt.Errorf("this scenario has no consumers in group %s", group)
-}
-
-func (fs consumers) of(f *topicState) (flows []*consumeFlow) {
-	for _, flow := range fs {
-		if flow.topic == f {
-			flows = append(flows, flow)
-		}
-	}
-	return flows
-}
-
-// behind returns how many acknowledged records the flows must still consume.
-func (fs consumers) behind() (n int64) {
-	for _, f := range fs {
-		n += f.behind()
-	}
-	return n
-}
-
-// atEnd reports whether every flow that is behind has nothing left to read, and returns one that retention has overtaken,
-// if any. It gives up after a second, because a leaderless partition cannot report its end offset.
-func (fs consumers) atEnd(ctx context.Context) (done bool, overtaken *consumeFlow) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	for _, f := range fs {
-		if f.behind() == 0 {
-			continue
-		}
-		switch done, expired := f.atEnd(ctx); {
-		case !done:
-			return false, nil
-		case expired:
-			overtaken = f
-		}
-	}
-	return true, overtaken
-}
-
-// stop closes all flows. It is idempotent.
-func (fs consumers) stop() {
-	for _, f := range fs {
-		f.stop()
-	}
-}
 
 // awaitAssignment waits until every partition is assigned in every group.
 func (fs consumers) awaitAssignment(ctx *setup.IdleContext) error {
@@ -232,4 +157,32 @@ func (fs consumers) denied() error {
 		}
 	}
 	return nil
+}
+
+// notReady names the consumers that lack a probe from some partition. The late ones are reading all partitions; the
+// silent ones have received nothing from at least one.
+func (fs consumers) notReady() (late, silent []string) {
+	for _, f := range fs {
+		switch _, probed, alive := f.ready(); {
+		case probed || f.unprobed:
+		case alive && f.limiter != nil: // the run does not wait for a rate-limited consumer
+		case alive:
+			late = append(late, f.name())
+		default:
+			silent = append(silent, f.name())
+		}
+	}
+	return late, silent
+}
+
+// noteIdleMembers warns about each consumer group that has more members than its topic has partitions.
+func (s *consumeFlows) noteIdleMembers() {
+	for _, f := range s.plan.Consume {
+		partitions := int(s.topics[f.Topic.Name].partitions)
+		if f.Share == nil && f.Members > partitions {
+			s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf(
+				"topic %s has %s, which leaves %d of the %d members of group %s idle: give it more partitions, as in topic(%[1]q, partitions = %[4]d)",
+				f.Topic.Name, text.Plural(partitions, "partition"), f.Members-partitions, f.Members, f.Group))
+		}
+	}
 }

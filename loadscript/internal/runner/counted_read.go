@@ -30,6 +30,9 @@ type CountedRead struct {
 	Progress func(ReadTotals)
 }
 
+// adminTimeout limits the checks before a CountedRead, and its last commit.
+const adminTimeout = 30 * time.Second
+
 // ErrNotRead means that the group or the pattern of a CountedRead does not suit the cluster.
 var ErrNotRead = errors.New("nothing was read")
 
@@ -82,7 +85,7 @@ func (r CountedRead) Run(ctx context.Context, config kclient.Config) (t ReadTota
 	if r.Flow.Commit.Kind == "none" {
 		return t, nil
 	}
-	commit, cancel := context.WithTimeout(context.WithoutCancel(ctx), DefaultPrepare)
+	commit, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminTimeout)
 	defer cancel()
 	// Like the Java client's last commit, this one may fail when another member of the test leaves at the same time.
 	_ = client.CommitUncommittedOffsets(commit)
@@ -97,10 +100,10 @@ func (r CountedRead) prepare(ctx context.Context, config kclient.Config) (topics
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	ctx, cancel := context.WithTimeout(ctx, DefaultPrepare)
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	if _, err := admin.BrokerMetadata(ctx); err != nil {
-		return nil, config.Explain(DefaultPrepare, err)
+		return nil, config.Explain(adminTimeout, err)
 	}
 	for _, id := range kclient.GroupMembers(ctx, client, r.Flow.Group) {
 		if id != r.Flow.ClientID {

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,7 +26,7 @@ type drainer struct {
 	admin     *kadm.Client
 	clocks    *measure.Clocks
 	topics    map[string]*topicState
-	consumers consumers
+	consumers []Consumer
 	inFlight  *inFlight
 	meter     *meter
 	outcome   *evaluate.Outcome
@@ -35,7 +36,7 @@ type drainer struct {
 func newDrainer(s *scenario) *drainer {
 	return &drainer{
 		plan: s.plan, opts: s.opts, fixtures: s.fixtures, admin: s.admin, clocks: s.clocks, topics: s.topics,
-		consumers: s.consumers, inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
+		consumers: inRole[Consumer](s.flows), inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
 	}
 }
 
@@ -77,16 +78,18 @@ func (d *drainer) converge(ctx context.Context) {
 	if ctx.Err() == nil {
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(d.opts.Grace, cancel) })()
 	}
+
 	var behind int64
-	var overtaken *consumeFlow
+	var overtaken string
 	checked := time.Now()
 	for {
-		if behind = d.consumers.behind(); behind == 0 && d.inFlight.records.Load() == 0 {
+		if behind = d.behind(); behind == 0 && d.inFlight.records.Load() == 0 {
 			break
 		}
 		if d.inFlight.records.Load() == 0 && time.Since(checked) >= time.Second {
-			if done, flow := d.consumers.atEnd(work); done { // the missing records are gone, so waiting is pointless
-				if overtaken = flow; overtaken == nil {
+			if done, why := d.atEnd(work); done { // the missing records are gone, so waiting is pointless
+				overtaken = why
+				if why == "" {
 					behind = 0 // the verifier reports them as lost
 				}
 				break
@@ -97,6 +100,7 @@ func (d *drainer) converge(ctx context.Context) {
 			break
 		}
 	}
+
 	d.outcome.Drain.TookNs = int64(d.clocks.Load.Now() - d.plan.Duration())
 	if took := int64(time.Since(begun)); d.outcome.Drain.TookNs < took { // an interrupt cut the stages short
 		d.outcome.Drain.TookNs = took
@@ -106,13 +110,31 @@ func (d *drainer) converge(ctx context.Context) {
 	case d.inFlight.records.Load() > 0:
 		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(),
 			roundTime(time.Duration(d.outcome.Drain.TookNs)))
-	case overtaken != nil:
-		d.outcome.Drain.Detail = fmt.Sprintf("retention overtook %s: raise the %s of topic %s", overtaken.name(),
-			overtaken.topic.settings.Retention(), overtaken.topic.plan.Name)
+	case overtaken != "":
+		d.outcome.Drain.Detail = overtaken
 	case behind > 0:
 		d.outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind,
 			roundTime(time.Duration(d.outcome.Drain.TookNs)))
 	}
+}
+
+func (d *drainer) behind() (n int64) {
+	for _, c := range d.consumers {
+		n += c.Behind()
+	}
+	return n
+}
+
+// atEnd is Consumer.AtEnd for all consumers.
+func (d *drainer) atEnd(ctx context.Context) (done bool, why string) {
+	for _, c := range d.consumers {
+		done, reason := c.AtEnd(ctx)
+		if !done {
+			return false, ""
+		}
+		why = cmp.Or(reason, why)
+	}
+	return true, why
 }
 
 // convergeSegments waits until all segments have their responses, then for the local consumers, then for those of all

@@ -17,7 +17,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/records/topiccheck"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -25,7 +24,7 @@ import (
 // Cancelling ctx stops the run gracefully (D4).
 func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	opts.defaults()
-	p = p.WithPartitioners(opts.Hooks != nil || opts.Operation != nil).WithRequiredSteps(opts.Verify != nil)
+	p = p.WithPartitioners(opts.drill()).WithRequiredSteps(opts.Verify != nil)
 	begun := time.Now()
 	res := &report.Results{
 		Schema: report.SchemaVersion, RunID: fmt.Sprintf("%016x", opts.RunID),
@@ -105,12 +104,15 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		}
 		return opts.client().Explain(opts.Prepare, err)
 	}
-	if err := checkReplayTargets(p, opts, meta.Cluster); err != nil {
+	check := newTopicCheck(checkOptions{
+		Dedicated: opts.Dedicated, AllowCapturedTopic: opts.AllowCapturedTopic, SkipTopicCheck: opts.SkipTopicCheck,
+		HasSubject: opts.HasSubject, Layout: opts.Layout, Decode: opts.Decode, Note: opts.Note,
+	}, meta.Cluster)
+	if err := check.checkReplayTargets(p); err != nil {
 		return err
 	}
 	res.Cluster.Nodes = len(meta.Brokers)
 	res.Cluster.Config = setup.BrokerConfig(connectCtx, admin, meta.Brokers.NodeIDs())
-	check := &topicCheck{opts: opts, clusterID: meta.Cluster, profiles: map[string]*topiccheck.Profile{}}
 	setupOpts := opts.setup(ctx)
 	setupOpts.Sampled, setupOpts.RetryUnread = check.observe, !opts.SkipTopicCheck
 	fixtures := setup.Open(ctx, client, admin, setupOpts, res.Cluster.Nodes)
@@ -171,15 +173,6 @@ func runAll(ctx context.Context, p *plan.Plan, opts Options, res *report.Results
 		}
 	}
 	return nil
-}
-
-func died(dead <-chan struct{}) bool {
-	select {
-	case <-dead:
-		return true
-	default:
-		return false // also when dead is nil
-	}
 }
 
 // Survey describes how a run of the plan would affect a shared cluster, without changing the cluster. It returns nil if

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -27,14 +28,12 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 		end = plan.MaxDuration // the faults end when the load has sent all its records
 	}
 	groups := maps.Clone(s.fixtures.Groups.Names())
-	for _, f := range s.consumers {
-		if f.share != nil {
-			groups[f.plan.Group] = f.group
-		}
+	for name, g := range s.Groups {
+		groups[name] = g.Name
 	}
 	engine := fault.Engine{
 		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control,
-		Members: s.consumers.changeMembers, Seeds: s.opts.Brokers, Hooks: s.opts.Hooks, Application: s.restartApplication,
+		Members: s.changeMembers, Seeds: s.opts.Brokers, Hooks: s.opts.Hooks, Application: s.restartApplication,
 		Inspect: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
 			return faultView(ctx, client, groups, f)
 		},
@@ -52,6 +51,15 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 		wg.Wait()
 		client.Close()
 	}, nil
+}
+
+// changeMembers adds and removes members of a group, for fault.rebalance.
+func (s *scenario) changeMembers(_ context.Context, group string, join, leave int) error {
+	g, ok := s.Groups[group]
+	if !ok {
+		return fmt.Errorf("this scenario has no consumers in group %s", group)
+	}
+	return g.Resize(join, leave)
 }
 
 // faultView fetches the cluster state that a fault needs, translating the script's group names to those on the cluster.

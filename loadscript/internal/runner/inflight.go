@@ -40,3 +40,6 @@ func (f *inFlight) tryAcquire() bool {
 	}
 	return true
 }
+
+// DefaultMaxInFlight is the limit on records in flight unless the scenario sets one.
+const DefaultMaxInFlight = 50_000

@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 )
@@ -11,13 +10,6 @@ import (
 // Lag is the log end offset minus the consumer's position, so it includes records from other producers and from before
 // the run. End offsets are polled once a second. Between polls, and when polling fails, the run's own acknowledged
 // records give a lower bound.
-
-// logEnds holds the last polled end offsets of a topic's partitions.
-type logEnds struct{ high, stable []atomic.Int64 } // high watermarks and last stable offsets
-
-func newLogEnds(partitions int32) logEnds {
-	return logEnds{make([]atomic.Int64, partitions), make([]atomic.Int64, partitions)}
-}
 
 // startOffsets returns where the flow starts in each partition: at the group's committed offset, or else where the
 // script says. fresh means that the group has no commits.
@@ -105,10 +97,4 @@ func (f *consumeFlow) lag(observe func(partition int32, lag int64)) (n int64) {
 		n += lag
 	}
 	return n
-}
-
-// recordLag records a consumer's lag in a partition for the current sample.
-func (t *topicState) recordLag(partition int32, lag int64) {
-	p := &t.counters[partition]
-	p.Lag = max(p.Lag, lag)
 }

@@ -26,7 +26,7 @@ func stepShards(sc *plan.Scenario, f, clients int) int {
 }
 
 // joinLifecycle adds the scenario's newest shard to its worker, which the shard of the first step owns.
-func (s *scenario) joinLifecycle(sh *shard, worker, shards int) {
+func (s *produceFlows) joinLifecycle(sh *shard, worker, shards int) {
 	first := s.shards[sh.index-sh.flow.Step.Index*shards]
 	if first == sh {
 		_, flows := s.plan.Lifecycle(sh.number)

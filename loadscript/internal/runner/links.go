@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/proxy"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -13,7 +14,7 @@ import (
 // links connects a scenario's clients to the cluster, through proxies if the scenario has network faults.
 type links struct {
 	plan   *plan.Scenario
-	opts   Options
+	client kclient.Config
 	net    *proxy.Net // nil if the clients connect directly
 	fronts map[string]*proxy.Front
 }
@@ -25,16 +26,13 @@ func (l *links) open() (notes []string, err error) {
 	if len(l.plan.Faults) > 0 {
 		notes = append(notes, "clients refreshed metadata every "+plan.FormatDuration(metadataAge)+", because this scenario has faults")
 	}
-	if l.opts.Control != nil && l.plan.Injects(plan.OnFailpoint) {
-		notes = append(notes, "the broker ran with disk and clock failpoints from the start, because this scenario's faults need them")
-	}
 	// Clients use proxies from the start, so that their overhead is the same during and outside faults.
 	if !l.plan.Injects(plan.OnLink) {
 		return notes, nil
 	}
-	l.net, l.fronts = proxy.NewNet(upstream(l.opts)), map[string]*proxy.Front{}
+	l.net, l.fronts = proxy.NewNet(upstream(l.client)), map[string]*proxy.Front{}
 	for _, flow := range l.plan.FlowNames() {
-		front, err := l.net.Front(flow, l.opts.Brokers)
+		front, err := l.net.Front(flow, l.client.Brokers)
 		if err != nil {
 			return notes, err
 		}
@@ -52,7 +50,7 @@ func (l *links) close() {
 
 // upstream returns the dialer from the proxies to the brokers. TLS starts at the proxy, which must see plaintext
 // frames.
-func upstream(opts Options) proxy.Dial {
+func upstream(opts kclient.Config) proxy.Dial {
 	if opts.Dial != nil {
 		return proxy.Dial(opts.Dial)
 	}
@@ -61,13 +59,13 @@ func upstream(opts Options) proxy.Dial {
 
 // clientOpts returns the options that all clients of a flow share. They connect through the flow's front if it has one.
 func (l *links) clientOpts(client string, flow ...string) []kgo.Opt {
-	opts := l.opts
+	opts := l.client
 	if front := l.fronts[flowName(flow...)]; front != nil {
 		opts.Brokers, opts.Dial, opts.Security.TLS = front.Seeds(), nil, nil
 	}
 	// A proxy in front of a stopped broker accepts connections and closes them. By default the client takes that for wrong
 	// security settings, which the run has ruled out by now, and fails its records. Kafka's Java client retries.
-	list := append(opts.client().Opts(client), kgo.AlwaysRetryEOF())
+	list := append(opts.Opts(client), kgo.AlwaysRetryEOF())
 	if len(l.plan.Faults) > 0 {
 		// By default the client waits 10 to 20 s (Kafka's Java client: 30 s) for a paused or partitioned broker, long
 		// after failover. With frequent metadata refreshes and a short timeout it moves to the new leader quickly, so

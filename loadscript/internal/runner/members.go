@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/records/stamps"
@@ -31,7 +32,7 @@ type member struct {
 	e2e    *hist.Recorder
 	cancel context.CancelFunc
 	ended  chan struct{} // closed when the goroutine exits
-	base   int64         // offset base of the topic's incarnation: see recreate.go
+	base   int64         // offset base of the topic's incarnation: see switchTopic
 
 	processor *processor   // nil if the member only consumes
 	share     *shareClient // nil outside a share group
@@ -100,6 +101,13 @@ func (f *consumeFlow) RemoveMembers(n int) error {
 	f.members = f.members[: len(f.members)-n : len(f.members)-n]
 	leaveAll(remove)
 	return nil
+}
+
+func (f *consumeFlow) resize(join, leave int) error {
+	if err := f.RemoveMembers(leave); err != nil {
+		return err
+	}
+	return f.AddMembers(join)
 }
 
 // join starts one member. The caller holds membership.
@@ -454,4 +462,29 @@ func (f *consumeFlow) checkCommits(ctx context.Context) {
 			f.reader.Stored(p, ledgerOffset(o.At, f.topic.base.Load()))
 		}
 	}
+}
+
+// switchTopic moves a member to the re-created topic. The member calls it between polls.
+func (m *member) switchTopic(ctx context.Context) {
+	f := m.flow
+	m.mu.Lock()
+	clear(m.done) // these offsets belong to the deleted topic
+	m.mu.Unlock()
+	m.client.AllowRebalance()
+	if pace.Sleep(ctx, recreateBackoff) != nil {
+		return
+	}
+	m.base += ledger.IncarnationStride
+	f.topic.raiseBase(m.base)
+	topic := f.topic.plan.Name
+	m.client.PurgeTopicsFromConsuming(topic)
+	if f.plan.Group != "" {
+		m.client.AddConsumeTopics(topic)
+		return
+	}
+	partitions := map[int32]kgo.Offset{}
+	for p := range f.topic.partitions {
+		partitions[p] = kgo.NewOffset().AtStart() // every record in the new topic is unread
+	}
+	m.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: partitions})
 }

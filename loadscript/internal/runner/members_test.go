@@ -157,8 +157,9 @@ func TestRateOfAGroup(t *testing.T) {
 			t.Fatalf("exit code %d: %v, drain %+v", sc.ExitCode, sc.Reasons, sc.Drain)
 		}
 		end := sc.Series[len(sc.Series)-1]
-		slow, elapsed := s.consumers[1], s.clocks.Epoch.Now()
-		if got, most := slow.delivered.Load(), int64(limit*(elapsed+limiterBurst).Seconds())+1; got > most || got < limit*10 {
+		slow, elapsed := s.outcome.Consumers[1], s.clocks.Epoch.Now()
+		const burst = 100 * time.Millisecond
+		if got, most := slow.Delivered, int64(limit*(elapsed+burst).Seconds())+1; got > most || got < limit*10 {
 			t.Errorf("the slow group got %d records, want %d to %d", got, limit*10, most)
 		}
 		if end.Lags["billing"] != 0 || end.Lags["audit"] < 8000 || end.Lag != end.Lags["audit"] {
@@ -198,11 +199,11 @@ func membersComeAndGo(t *testing.T, opts Options, protocol string, length, betwe
 		sc.Thresholds = []plan.Threshold{{Expr: "rebalance.duration.max < 1m", Metric: "rebalance.duration", Stat: "max",
 			Op: "<", Value: 60e9}}
 	}), func(s *scenario) {
-		f := s.consumers[0]
-		errs = append(errs, f.RemoveMembers(1), f.AddMembers(2))
+		resize := s.Groups["billing"].Resize
+		errs = append(errs, resize(0, 1), resize(2, 0))
 		_ = pace.Sleep(t.Context(), between)
-		errs = append(errs, f.RemoveMembers(1))
-		if f.RemoveMembers(7) == nil {
+		errs = append(errs, resize(0, 1))
+		if resize(0, 7) == nil {
 			t.Error("seven members left a group of two")
 		}
 	})
@@ -361,31 +362,4 @@ func TestCommitsAfterEachPoll(t *testing.T) {
 			t.Errorf("%d commits in 1.5 s of polls", got)
 		}
 	})
-}
-
-// The limiter keeps its rate, makes up for short delays, and does not save up idle time.
-func TestLimiter(t *testing.T) {
-	t.Parallel()
-	l := limiter{every: float64(time.Second) / 1000}
-	now, taken := time.Duration(0), 0
-	for now < 10*time.Second {
-		if wait := l.reserve(now); wait > 0 {
-			now += wait
-		}
-		taken++
-		if taken%100 == 0 {
-			now += 7 * time.Millisecond // the consumer was delayed
-		}
-	}
-	if taken < 9_990 || taken > 10_010+int(limiterBurst/time.Millisecond) {
-		t.Errorf("%d records in 10 s, want 10,000", taken)
-	}
-	now += time.Hour
-	burst := 0
-	for l.reserve(now) <= 0 {
-		burst++
-	}
-	if want := int(limiterBurst / time.Millisecond); burst < want || burst > want+2 {
-		t.Errorf("%d records at once after an idle hour, want %d", burst, want)
-	}
 }

@@ -2,6 +2,8 @@ package runner
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,8 +16,7 @@ import (
 // each sample to the partial results, the monitor, the checkpoints and the live display.
 type meter struct {
 	run        *execution
-	consumers  *consumers // grows while the scenario is prepared
-	watched    watchedGroups
+	flows      *[]Flow // grows while the scenario is prepared
 	violations *violationWatcher
 	sampler    *measure.Sampler
 	monitor    *evaluate.Monitor
@@ -31,22 +32,21 @@ type meter struct {
 func newMeter(s *scenario) *meter {
 	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction}
 	m := &meter{
-		run: s.execution, consumers: &s.consumers, watched: s.watched, violations: newViolationWatcher(s),
+		run: s.execution, flows: &s.flows, violations: newViolationWatcher(s),
 		monitor:    evaluate.NewMonitor(s.schedule, s.timeline, limits),
 		write:      func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.metrics) },
-		show:       func(phase string) { s.opts.Progress(s.snapshot(phase)) },
+		show:       s.show,
 		checkpoint: s.checkpoint,
 	}
 	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
 	m.complete = func(sample *measure.Sample) {
 		s.checkDisk(&sample.Second)
 		s.updateLeaders()
-		s.watched.sample(&sample.Second, s.topics)
-		s.metrics.SamplePartitions(sample.Second)
-		if s.replies != nil {
-			s.replies.sample(&sample.Second)
-			m.monitor.CheckReplies(s.collectApplication)
+		for _, o := range inRole[Observer](s.flows) {
+			o.Sample(&sample.Second)
 		}
+		s.metrics.SamplePartitions(sample.Second)
+		m.monitor.CheckReplies(func(o *evaluate.Outcome) { collectRunning[Observer](s.flows, o) })
 	}
 	m.phase.Store("running")
 	return m
@@ -65,18 +65,14 @@ func (s *scenario) updateLeaders() {
 func (m *meter) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	if len(*m.consumers) > 0 {
-		wg.Go(func() { m.consumers.pollEndOffsets(ctx, m.run.admin) })
+	for _, p := range inRole[Poller](*m.flows) {
+		wg.Go(func() { p.Poll(ctx) })
 	}
-	if len(*m.consumers) > 0 && len(m.run.plan.Verify) > 0 && !m.run.schedule.ConsumeOnly() {
+	// Only a record that is both written and read during the load can reveal a violation.
+	if sc := m.run.plan; len(sc.Consume) > 0 && len(sc.Verify) > 0 && !m.run.schedule.ConsumeOnly() {
 		wg.Go(func() { m.violations.watch(ctx) })
 	}
-	if m.run.metrics.Process != nil {
-		wg.Go(func() { m.consumers.resolveInDoubt(ctx) })
-	}
-	for _, w := range m.watched {
-		wg.Go(func() { w.follow(ctx) })
-	}
+
 	stopSampler := m.sampler.Start(ctx, m.emit)
 	return func() {
 		cancel()
@@ -101,10 +97,9 @@ func (m *meter) emit(sample measure.Sample, final bool) {
 
 // Consumed implements measure.Clients.
 func (m *meter) Consumed(include func(*plan.Consume) bool) (records, bytes, processed int64) {
-	for _, f := range *m.consumers {
-		if include(f.plan) {
-			records, bytes, processed = records+f.delivered.Load(), bytes+f.bytes.Load(), processed+f.process.total()
-		}
+	for _, c := range inRole[Consumer](*m.flows) {
+		r, b, p := c.Consumed(include)
+		records, bytes, processed = records+r, bytes+b, processed+p
 	}
 	return records, bytes, processed
 }
@@ -113,4 +108,13 @@ func (m *meter) Consumed(include func(*plan.Consume) bool) (records, bytes, proc
 func (m *meter) InFlight() int64 { return m.run.inFlight.records.Load() }
 
 // Lags implements measure.Clients.
-func (m *meter) Lags() (map[string]int64, int64) { return m.consumers.lags() }
+func (m *meter) Lags() (by map[string]int64, worst int64) {
+	by = map[string]int64{}
+	for _, c := range inRole[Consumer](*m.flows) {
+		c.Lags(by)
+	}
+	if len(by) == 0 {
+		return nil, 0
+	}
+	return by, max(slices.Max(slices.Collect(maps.Values(by))), 0)
+}

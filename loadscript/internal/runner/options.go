@@ -79,9 +79,8 @@ type Options struct {
 
 // Defaults of Options.
 const (
-	DefaultPrepare     = 30 * time.Second
-	DefaultGrace       = 5 * time.Second
-	DefaultMaxInFlight = 50_000
+	DefaultPrepare = 30 * time.Second
+	DefaultGrace   = 5 * time.Second
 )
 
 func (o *Options) defaults() {
@@ -114,3 +113,6 @@ func (o *Options) setup(ctx context.Context) setup.Options {
 		Interrupted: func() bool { return ctx.Err() != nil }, BrokerDied: func() bool { return died(o.Dead) },
 	}
 }
+
+// drill reports whether commands disrupt the cluster during the run.
+func (o *Options) drill() bool { return o.Hooks != nil || o.Operation != nil }

@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
@@ -22,57 +21,28 @@ func (s *scenario) topicOutcomes() (list []evaluate.Topic) {
 	return list
 }
 
-// producerOutcomes returns what each produce flow has sent so far.
-func (s *scenario) producerOutcomes() []evaluate.Producer {
-	list := make([]evaluate.Producer, len(s.plan.Produce))
-	for _, sh := range s.shards {
-		p := &list[sh.number]
-		p.Sent, p.Probes, p.Malformed = p.Sent+sh.sent.Load(), p.Probes+sh.probes.Load(), s.malformed[sh.number]
-	}
-	return list
-}
-
-// outcome returns what the flow has achieved so far.
-func (f *consumeFlow) outcome() evaluate.Consumer {
-	c := evaluate.Consumer{
-		Plan: f.plan, Delivered: f.delivered.Load(), Bytes: f.bytes.Load(), Verified: f.reader.Count(),
-		Backlog: f.catchUp.size.Load(), BacklogLeft: f.backlog(), CatchUp: time.Duration(f.catchUp.took.Load()),
-	}
-	if f.inspector != nil {
-		c.Inspection = f.inspector.result()
-	}
-	if f.process != nil {
-		c.Processed, c.Unprocessed = f.process.total(), f.behind()
-	}
-	f.assignment.mu.Lock()
-	defer f.assignment.mu.Unlock()
-	c.Rebalances = slices.Clone(f.assignment.rebalances)
-	if f.assignment.earlyRevoke { // it lasted the whole run
-		c.Rebalances = append(c.Rebalances, evaluate.Rebalance{Took: -1})
-	}
-	return c
-}
-
-// collect copies the clients' current state into the outcome and returns an evaluator of it. The meter must be stopped.
-func (s *scenario) collect(ctx context.Context) *evaluate.Evaluator {
+// collect copies the flows' results into the outcome and returns an evaluator of it. The meter must be stopped.
+func (s *scenario) collect(ctx context.Context, at Moment) *evaluate.Evaluator {
 	o := s.outcome
-	o.Topics, o.Consumers, o.ShareGroups = s.topicOutcomes(), nil, nil
-	o.Producers = s.producerOutcomes()
-	for _, f := range s.consumers {
-		o.Consumers = append(o.Consumers, f.outcome())
-		if f.share != nil {
-			o.ShareGroups = append(o.ShareGroups, f.shareVerdict())
-		}
+	for _, f := range s.flows {
+		f.Collect(o, at)
 	}
-	o.End, o.Interrupted, o.BrokerDied = s.clocks.Load.Now(), ctx.Err() != nil, died(s.opts.Dead)
-	o.DiskFull, o.Entities = diskFull(ctx), countEntities(s.shards)
+	for i := range o.Producers {
+		o.Producers[i].Malformed = s.malformed[i]
+	}
+
+	o.Topics, o.End = s.topicOutcomes(), s.clocks.Load.Now()
+	o.Interrupted, o.BrokerDied, o.DiskFull = ctx.Err() != nil, died(s.opts.Dead), diskFull(ctx)
 	return evaluate.New(s.meter.monitor, s.metrics, o)
 }
 
-// collectApplication copies the current results of the watched groups and the replies into an outcome.
-func (s *scenario) collectApplication(o *evaluate.Outcome) {
-	o.Watched = s.watched.results()
-	o.Replies = s.replies.totals()
+// collectRunning copies the results so far of the flows with role R into an outcome.
+func collectRunning[R any](flows []Flow, o *evaluate.Outcome) {
+	for _, f := range flows {
+		if _, ok := f.(R); ok {
+			f.Collect(o, Running)
+		}
+	}
 }
 
 // writePartial writes a segment's final state, after collect.
@@ -87,8 +57,8 @@ func (s *scenario) writePartial(started time.Time) {
 	s.partial.End(s.position.index, final)
 }
 
-// addNotes notes the topics that changed during the run, what the load did not exercise, and how to read the latencies.
-func (s *scenario) addNotes() {
+// noteChangedTopics notes the topics that changed during the run.
+func (s *scenario) noteChangedTopics() {
 	for _, t := range s.plan.Topics() {
 		switch f := s.topics[t.Name]; {
 		case f.deleted:
@@ -103,12 +73,4 @@ func (s *scenario) addNotes() {
 					s.topics[t.Name].partitions))
 		}
 	}
-	for _, f := range s.plan.Produce {
-		if f.SetsTimestamps() && s.topics[f.Topic.Name].settings["message.timestamp.type"] == "LogAppendTime" {
-			s.outcome.Notes = append(s.outcome.Notes,
-				"the broker replaced the timestamps in topic "+f.Topic.Name+": set message.timestamp.type=CreateTime to keep them")
-		}
-	}
-	s.noteIdlePartitions()
-	s.outcome.Notes = append(s.outcome.Notes, evaluate.ModelNotes(s.schedule)...)
 }

@@ -62,7 +62,7 @@ func (p *partitioner) place(size int, now time.Duration) int32 {
 }
 
 // noteIdlePartitions reports the flows whose sticky partitioners did not reach every partition.
-func (s *scenario) noteIdlePartitions() {
+func (s *produceFlows) noteIdlePartitions() {
 	reached := map[*plan.Produce]map[int64]bool{}
 	for _, sh := range s.shards {
 		if reached[sh.flow] == nil {
@@ -91,7 +91,7 @@ const javaRatioFactor = 1.05
 
 // batchLimit returns the bytes that a batch of the flow may have before compression, which is what franz-go limits. The Java
 // client applies batch.size after compression, so this compresses sample records to convert it.
-func (s *scenario) batchLimit(flow *plan.Produce) (int, error) {
+func (s *produceFlows) batchLimit(flow *plan.Produce) (int, error) {
 	topic := s.topics[flow.Topic.Name]
 	// The broker must accept the batch even if it does not compress at all.
 	accepted := cmp.Or(topic.settings.MessageLimit(), plan.DefaultMessageBytes)

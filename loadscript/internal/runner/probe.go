@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/records/gen"
 	"github.com/streambus/streambus/loadscript/internal/records/stamps"
 )
@@ -25,16 +23,12 @@ import (
 // maxWarmProbes limits the probes, one per producer and partition, that warm up connections.
 const maxWarmProbes = 256
 
-// prober checks that records flow from producers to consumers before the clock starts.
+// prober sends records before the clock starts, with which consumers check that they receive the load.
 type prober struct {
-	plan      *plan.Scenario
-	shards    []*shard
-	consumers consumers
-	outcome   *evaluate.Outcome
-	senders   []*probeSender
-	// covered holds the topics that get a probe in every partition. A probe obeys its key, so a flow with few keys does
-	// not reach them all. The consumers of other topics start at fixed offsets instead.
-	covered map[string]bool
+	plan    *plan.Scenario
+	shards  []*shard
+	outcome *evaluate.Outcome
+	senders []*probeSender
 }
 
 // probeSender is a producer with its probes.
@@ -48,8 +42,8 @@ type probeSender struct {
 
 // newProber builds the first probes of every producer: for all partitions within maxWarmProbes, or else for one. The
 // first producer of each flow tries all partitions, until one has covered the topic.
-func newProber(s *scenario) (*prober, error) {
-	p := &prober{plan: s.plan, shards: s.shards, outcome: s.outcome, covered: map[string]bool{}}
+func newProber(s *produceFlows) (*prober, error) {
+	p := &prober{plan: s.plan, shards: s.shards, outcome: s.outcome}
 	for i, sh := range s.shards {
 		if !s.plan.SendsProbes(sh.number) {
 			continue
@@ -59,16 +53,16 @@ func newProber(s *scenario) (*prober, error) {
 		if err != nil {
 			return nil, err
 		}
-		builder, topic, n := &probeBuilder{sh, generators}, sh.topic.plan.Name, int(sh.topic.partitions)
+		builder, n := &probeBuilder{sh, generators}, int(sh.topic.partitions)
 		few := len(s.plan.Produce)*max(sh.flow.Producers, 1)*n <= maxWarmProbes
 		for j, client := range sh.clients {
 			first, count := j == 0 && (i == 0 || s.shards[i-1].flow != sh.flow), 1
-			if few || (first && !p.covered[topic]) {
+			if few || (first && !sh.topic.Probed) {
 				count = n
 			}
 			sender := &probeSender{producer: client, builder: builder, records: builder.build(count, client.id)}
-			if len(sender.records) == n && !p.covered[topic] {
-				sender.covers, p.covered[topic] = true, true
+			if len(sender.records) == n && !sh.topic.Probed {
+				sender.covers, sh.topic.Probed = true, true
 			}
 			p.senders = append(p.senders, sender)
 		}
@@ -76,8 +70,8 @@ func newProber(s *scenario) (*prober, error) {
 	// process(…) forwards each probe to the partition of the same number. Each pass follows one more step of a chain.
 	for range s.plan.Processes() {
 		for _, c := range s.plan.Processes() {
-			from, to := c.Topic.Name, c.Process.To.Name
-			p.covered[to] = p.covered[to] || (p.covered[from] && s.topics[to].partitions <= s.topics[from].partitions)
+			from, to := s.topics[c.Topic.Name], s.topics[c.Process.To.Name]
+			to.Probed = to.Probed || (from.Probed && to.partitions <= from.partitions)
 		}
 	}
 	return p, nil
@@ -107,66 +101,6 @@ func (p *prober) connect(ctx context.Context) {
 	wg.Wait()
 }
 
-// run sends probe records until every consumer has received one from each partition. Connections are then open,
-// producer IDs assigned and positions fixed; an assignment alone does not prove that the offsets were fetched.
-//
-// A consumer that is still reading older records gets one round, about a second, or none if the scenario measures a
-// backlog. It only has to be reading, and its backlog shows as lag.
-func (p *prober) run(ctx *setup.IdleContext) error {
-	p.connect(ctx)
-	most := 0
-	for round := 0; ; round++ {
-		if err := p.send(ctx, round > 0); err != nil && (round == 0 || ctx.Err() == nil) {
-			return err
-		}
-		for range 50 {
-			late, silent := p.notReady()
-			if seen, all := p.consumers.probed(); seen > most {
-				most = seen
-				ctx.Progress(seen, all, "partitions have delivered a record")
-			}
-			if len(silent) > 0 || len(late) > 0 && !p.plan.Backlog && round == 0 {
-				if err := p.consumers.denied(); err != nil {
-					return err
-				}
-				if pace.Sleep(ctx, 20*time.Millisecond) == nil {
-					continue
-				}
-				if len(silent) > 0 {
-					return fmt.Errorf("%w: a probe record was not seen by %s", kclient.ErrUnreachable, strings.Join(silent, ", "))
-				}
-			}
-			for _, name := range late {
-				p.outcome.Notes = append(p.outcome.Notes,
-					name+" was still reading older records when the load began: its lag and latencies include that backlog")
-			}
-			for _, f := range p.consumers {
-				f.started.Store(true)
-				f.assignment.mu.Lock()
-				f.assignment.running = true
-				f.assignment.mu.Unlock()
-			}
-			return nil
-		}
-	}
-}
-
-// notReady names the consumers that lack a probe from some partition. The late ones are reading all partitions; the
-// silent ones have received nothing from at least one.
-func (p *prober) notReady() (late, silent []string) {
-	for _, f := range p.consumers {
-		switch _, probed, alive := f.ready(); {
-		case probed || f.unprobed:
-		case alive && f.limiter != nil: // the run does not wait for a rate-limited consumer
-		case alive:
-			late = append(late, f.name())
-		default:
-			silent = append(silent, f.name())
-		}
-	}
-	return late, silent
-}
-
 // send sends the probes. If again is set, only the senders that cover a topic do, for consumers that missed the first
 // probes.
 func (p *prober) send(ctx *setup.IdleContext, again bool) error {
@@ -190,7 +124,11 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 			wg.Add(1)
 			sent.Add(1)
 			s.builder.shard.probes.Add(1)
-			s.client.Produce(ctx, s.builder.shard.replies.probe(new(s.records[partition])), func(r *kgo.Record, err error) {
+			probe := new(s.records[partition])
+			if tracker := s.builder.shard.topic.Requests; tracker != nil {
+				tracker.Probe(probe)
+			}
+			s.client.Produce(ctx, probe, func(r *kgo.Record, err error) {
 				defer wg.Done()
 				if n := completed.Add(1); !again {
 					ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
@@ -261,6 +199,7 @@ const keyTries = 20
 func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
 	sh, probes := g.shard, map[int32]kgo.Record{}
 	now := g.EventTime(sh.run.clocks.NowNs())
+	place := newPlacement(sh.flow, nil, sh.topic.partitions)
 	if sh.flow.Pinned {
 		count = 1
 	}
@@ -271,14 +210,11 @@ func (g *probeBuilder) build(count int, next uint32) map[int32]kgo.Record {
 		if keyed {
 			r.Key = key
 		}
-		if partition, hashed := gen.Place(sh.flow, r.Key, sh.topic.partitions); hashed {
+		if partition, ok := place(r.Key); ok {
 			r.Partition = partition
 		} else {
 			r.Partition = int32(next % uint32(sh.topic.partitions))
 			next++
-		}
-		if sh.flow.Pinned {
-			r.Partition = int32(sh.flow.Partition)
 		}
 		if _, taken := probes[r.Partition]; !taken {
 			g.complete(&r, now)

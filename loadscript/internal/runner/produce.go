@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,15 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/text"
-	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
-	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/records/gen"
 	"github.com/streambus/streambus/loadscript/internal/records/stamps"
 )
@@ -38,7 +34,7 @@ type shard struct {
 	stripe      pace.Stripe        // of the schedule
 	concurrency int                // closed model: limit on records in flight
 	responses   *pace.Responses    // closed model: responses of the current run
-	replies     replyReaders       // nil unless its records are requests
+	place       placement
 	clients     []*producer
 	turn        int
 	generators  *gen.Records
@@ -96,7 +92,7 @@ type record struct {
 	entity    *pace.Entity // nil outside a lifecycle
 	txn       *txnProducer
 	from      *producer
-	requests  []*reply.Tracked // one for each of the shard's reply readers
+	requests  []*reply.Tracked // from the topic's tracker
 	base      int64            // offset base of the topic's incarnation
 	err       error            // in a transaction: the record's own produce error and offset
 	offset    int64
@@ -104,179 +100,6 @@ type record struct {
 	ends      []int  // end of each header value in buf
 	headers   []kgo.RecordHeader
 	done      func(*kgo.Record, error) // bound once, to avoid an allocation per record
-}
-
-// openProducers builds the shards and clients of all produce flows.
-func (s *scenario) openProducers() error {
-	// A flag or a sweep can have scaled the load since the plan was checked.
-	if problem := s.schedule.Script.EntityLimit(); problem != "" {
-		return fmt.Errorf("%w: %s", setup.ErrMismatch, problem)
-	}
-	sharing := 0 // number of earlier flows that share the stages' rate
-	id := s.opts.Segment.FirstProducerID()
-	for f := range s.plan.Produce {
-		flow := &s.plan.Produce[f]
-		state := s.topics[flow.Topic.Name]
-		if flow.Pinned && flow.Partition >= int(state.partitions) {
-			return fmt.Errorf("%w: partition = %d, but topic %s has %s, numbered from 0",
-				setup.ErrMismatch, flow.Partition, flow.Topic.Name, text.Plural(int(state.partitions), "partition"))
-		}
-		n := max(s.opts.Segment.Count(flow.Producers), 1)
-		shards, shares, byKey := shardCount(s.schedule.Script, f, n), 1, flow.OrdersRows()
-		if flow.Step != nil {
-			shards = stepShards(s.schedule.Script, f, n)
-		} else if byKey || flow.Streams() {
-			shards, shares = 1, shards
-		}
-		if byKey {
-			s.noteSegmentedRows(flow)
-		}
-		first, of := 0, 1 // position among the flows that share the schedule
-		if s.plan.Interleaves(f) {
-			first, of = sharing, s.plan.Sharing()
-			sharing++
-		}
-		batch, err := s.batchLimit(flow)
-		if err != nil {
-			return err
-		}
-		part := s.metrics.Submetric(flow.Topic.Name, "")
-		for i := range shards {
-			worker, workers := s.opts.Segment.Worker(i, shards)
-			generators, err := gen.NewRecords(flow, s.plan.RecordSeed(), f, worker, workers)
-			if err != nil {
-				return err
-			}
-			sh := &shard{
-				run: s.execution, flow: flow, topic: state, generators: generators, encodes: flow.Encodes() || flow.Streams(),
-				byKey: byKey, shares: shares, replay: newReplayer(flow, generators),
-				index: len(s.shards), number: f, submetric: part, stripe: s.opts.Segment.Stripe(first, of, i, shards),
-				delay: s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
-				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
-			}
-			if flow.Streams() {
-				sh.keepBytes = 2*int(flow.Value.MeanSize()) + 1024
-			}
-			sh.pool.New = func() any { return sh.newRecord() }
-			s.shards, state.shards = append(s.shards, sh), append(state.shards, sh)
-			if flow.Step != nil {
-				s.joinLifecycle(sh, worker, shards)
-			}
-			for c := i; c < n; c += shards {
-				p := &producer{id: id, failed: make([]bool, state.partitions), partitioner: newPartitioner(flow, batch, state.partitions, c, n)}
-				if err := sh.open(p, c, batch); err != nil {
-					return fmt.Errorf("producer of %s: %w", flow.Topic.Name, err)
-				}
-				for part := range state.partitions {
-					p.streams = append(p.streams, state.ledger.Stream(id, part))
-				}
-				id++
-				sh.clients = append(sh.clients, p)
-			}
-		}
-	}
-	for i, n := range divide(int64(s.schedule.Concurrency()), s.shards) {
-		s.shards[i].concurrency = int(n)
-	}
-	return nil
-}
-
-// divide returns each shard's part of n.
-func divide(n int64, shards []*shard) []int64 {
-	var owners []int
-	for i, sh := range shards {
-		owners = append(owners, slices.Repeat([]int{i}, sh.shares)...)
-	}
-	parts := make([]int64, len(shards))
-	for share, i := range owners {
-		parts[i] += workload.Split(n, share, len(owners))
-	}
-	return parts
-}
-
-// noteSegmentedRows warns that the segments of a distributed run do not order a flow's rows among each other.
-func (s *scenario) noteSegmentedRows(flow *plan.Produce) {
-	if s.opts.Segment.Of > 1 {
-		s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("the segments take the rows for %s in turn, so the rows of one key "+
-			"can arrive out of order: run without --segment to keep their order", flow.Topic.Name))
-	}
-}
-
-// open opens the client of the flow's nth producer. batch is the result of batchLimit.
-func (sh *shard) open(p *producer, n, batch int) (err error) {
-	compressor, err := newCompressor(sh.flow)
-	if err != nil {
-		return err
-	}
-	opts := append(sh.clientOpts(n), kgo.WithCompressor(batchMeter{compressor, &sh.run.metrics.Wire, &p.partitioner.sent}))
-	// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
-	timeout := cmp.Or(sh.flow.DeliveryTimeout, sh.run.deliveryTimeout()+sh.flow.Linger)
-	if sh.flow.SetsTimestamps() {
-		p.delivery = &deliveryTimer{timeout: timeout}
-	} else {
-		opts = append(opts, kgo.RecordDeliveryTimeout(timeout))
-	}
-	if batch > 0 {
-		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(batch)))
-	}
-	if sh.flow.Transaction != nil {
-		p.txn = newTxnProducer(sh, p)
-		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout+sh.flow.Transaction.MaxAge),
-			kgo.TransactionalID(cmp.Or(sh.flow.Transaction.ID, fmt.Sprintf("loadscript-%016x-%d", sh.run.runID, p.id))))
-		p.txn.reopen = func() (*kgo.Client, error) { return kgo.NewClient(opts...) }
-	}
-	p.client, err = kgo.NewClient(opts...)
-	return err
-}
-
-// clientOpts overrides every franz-go default that a plan can set, apart from those that open sets.
-func (sh *shard) clientOpts(n int) []kgo.Opt {
-	run, flow := sh.run, sh.flow
-	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerLinger(flow.Linger),
-		kgo.WithHooks(throttleHook{&run.metrics.ProduceThrottle}, produceBytesHook{&run.metrics.Wire}),
-		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
-		kgo.UnknownTopicRetries(-1),                          // like Kafka's producer, wait for a deleted topic until the delivery timeout
-	)
-	opts = append(opts, clientID(flow.ClientID)...)
-	switch flow.Acks {
-	case "0":
-		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()))
-	case "1":
-		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
-	default:
-		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
-	}
-	if !flow.Idempotent {
-		// franz-go allows one request in flight. The Java client, with which results are compared, allows five.
-		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(cmp.Or(flow.InFlight, 5)))
-	}
-	return opts
-}
-
-// deliveryTimeout returns the default delivery timeout. A drill predicts what applications will see while their brokers
-// restart, so it has the Java client's. A run is a drill if it has commands, or limits the recovery from incidents.
-func (x *execution) deliveryTimeout() time.Duration {
-	if x.opts.Hooks != nil || x.opts.Operation != nil || x.plan.AwaitsIncidents() {
-		return 2 * time.Minute
-	}
-	return 30 * time.Second
-}
-
-func codec(name string) kgo.CompressionCodec {
-	switch name {
-	case "gzip":
-		return kgo.GzipCompression()
-	case "snappy":
-		return kgo.SnappyCompression()
-	case "lz4":
-		return kgo.Lz4Compression()
-	case "zstd":
-		return kgo.ZstdCompression()
-	default:
-		return kgo.NoCompression()
-	}
 }
 
 func (sh *shard) newRecord() *record {
@@ -343,8 +166,8 @@ func (sh *shard) Send(h pace.Dispatch) {
 	}
 	rec.size = int64(len(rec.buf))
 	sh.run.inFlight.bytes.Add(rec.size)
-	if sh.replies != nil {
-		sh.replies.request(rec, h.Now)
+	if tracker := sh.topic.Requests; tracker != nil {
+		rec.requests = tracker.Track(rec.requests[:0], &rec.kafka, rec.slot, rec.intended, h.Now)
 	}
 	if !h.Backpressured {
 		sh.lag.Record(rec.slot, h.Now-h.Intended)
@@ -407,6 +230,8 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	} else {
 		sh.generators.Begin(now)
 	}
+
+	// The key, the value and the header values share one buffer, which begins with room for the stamp.
 	buf, keyed := sh.generators.Keys.Append(rec.buf[:stamps.Size], now)
 	valueAt := len(buf)
 	buf = sh.generators.Values.Append(buf, now)
@@ -423,29 +248,22 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	if sh.generators.Values.Null() {
 		value = nil
 	}
-	stampHeader := !sh.flow.NoStamps && (!sh.generators.Values.Stamped() || len(value) < stamps.Size)
 	if !keyed {
 		key = nil
-	} else if sh.byKey && sh.replay == nil {
-		p = sh.clients[gen.Partition(key, int32(len(sh.clients)))]
 	}
-	partition, hashed := gen.Place(sh.flow, key, sh.topic.partitions)
-	if !hashed {
-		size := len(buf) - stamps.Size
-		if stampHeader {
-			size += len(stamps.Header) + stamps.Size
-		}
-		partition = p.partitioner.place(size, h.Now)
+
+	// The stamp needs a header unless the value has room for it.
+	size, stampHeader := len(buf)-stamps.Size, !sh.flow.NoStamps && (!sh.generators.Values.Stamped() || len(value) < stamps.Size)
+	if stampHeader {
+		size += len(stamps.Header) + stamps.Size
 	}
-	if sh.flow.Pinned {
-		partition = int32(sh.flow.Partition)
-	}
+	p, partition := sh.route(p, key, size, h.Now)
+
+	// Captured headers come first, then the generated ones, and the stamp last.
 	rec.headers = rec.headers[:0]
 	timestamp := sh.timestamp(now)
 	if sh.replay != nil {
-		// One client writes each partition, so that all its records keep their order.
-		partition = sh.replay.partition(key, sh.topic.partitions)
-		p, timestamp = sh.clients[int(partition)%len(sh.clients)], sh.replay.timestamp(run.clocks.Load.Unix(0), now)
+		timestamp = sh.replay.timestamp(run.clocks.Load.Unix(0), now)
 		sh.replay.addHeaders(rec)
 	}
 	for i, end := range rec.ends {
@@ -461,6 +279,8 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	} else {
 		rec.headers = append(rec.headers, kgo.RecordHeader{Key: stamps.Header, Value: stamp})
 	}
+
+	// The stamp holds the sequence number within the partition, so it is written last.
 	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.schedule.Slot(h.Intended), h.Intended, sh.responses
 	rec.txn, rec.from, rec.entity = p.txn, p, h.Entity
 	rec.seq = rec.stream.Sent()
@@ -543,14 +363,6 @@ func (rec *record) acked(offset int64, now time.Duration) {
 		rec.entity = nil
 	}
 	rec.release(true)
-}
-
-// ledgerOffset converts an offset in a topic's incarnation to the ledger's offset space. -1 (unknown) is unchanged.
-func ledgerOffset(offset, base int64) int64 {
-	if offset < 0 {
-		return offset
-	}
-	return offset + base
 }
 
 func (rec *record) failed(err error) {
@@ -663,5 +475,12 @@ func (sh *shard) close() {
 			p.client.Close()
 			p.resend.run.Wait()
 		}
+	}
+}
+
+// cancelRequest records that the record was rejected or aborted, and so expects no reply.
+func (rec *record) cancelRequest(aborted bool) {
+	if tracker := rec.shard.topic.Requests; tracker != nil {
+		tracker.Cancel(rec.requests, aborted)
 	}
 }

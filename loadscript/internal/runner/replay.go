@@ -1,43 +1,16 @@
 package runner
 
 import (
-	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
 	"github.com/streambus/streambus/loadscript/internal/records/datafile"
 	"github.com/streambus/streambus/loadscript/internal/records/gen"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
-
-// checkReplayTargets refuses a replay into a captured topic, unless the cluster is known to be another one.
-func checkReplayTargets(p *plan.Plan, opts Options, clusterID string) error {
-	if opts.AllowCapturedTopic || opts.Dedicated {
-		return nil
-	}
-	for i := range p.Scenarios {
-		for _, flow := range p.Scenarios[i].Produce {
-			r, origin := flow.Replay, "of this cluster"
-			switch {
-			case r == nil || !r.IntoCaptured:
-				continue
-			case r.ClusterID == "" || clusterID == "":
-				origin = "of a cluster that may be this one"
-			case r.ClusterID != clusterID:
-				continue
-			}
-			return fmt.Errorf("%w: %s was captured from topic %s %s, whose consumers would process the records again: "+
-				"name another topic with replay(…, to = …), or pass --allow-captured-topic", setup.ErrMismatch, flow.Value.Path, flow.Topic.Name, origin)
-		}
-	}
-	return nil
-}
 
 // replayer gives a shard's records what the generators do not: the captured partition, headers and timestamp.
 type replayer struct {
@@ -133,25 +106,4 @@ func (sh *shard) withhold(rec *record, h pace.Dispatch) {
 	sh.Drop(h.Index, h.Intended)
 	rec.size, rec.responses = 0, sh.responses
 	rec.release(false)
-}
-
-// checkFiles makes the run invalid if a file became unreadable, and adds the notes of the replays. The
-// clients must have stopped.
-func (s *scenario) checkFiles() {
-	var unreadable error
-	for _, f := range s.consumers {
-		if f.process != nil {
-			unreadable = cmp.Or(unreadable, f.process.values.Err())
-		}
-	}
-	for _, sh := range s.shards {
-		unreadable = cmp.Or(unreadable, sh.generators.Values.Err())
-		if sh.replay != nil {
-			s.outcome.Notes = append(s.outcome.Notes, sh.flow.Replay.Notes...)
-		}
-	}
-	if unreadable != nil {
-		s.outcome.Findings = append(s.outcome.Findings,
-			report.Finding{Name: "data files can be sent", Required: "throughout the load", Measured: unreadable.Error()})
-	}
 }

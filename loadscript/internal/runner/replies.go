@@ -9,20 +9,34 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// replyReaders holds a reader for each replies(…) flow, in script order.
+// replyFlows implements flow.Flow and flow.Observer.
+type replyFlows struct {
+	*execution
+	readers replyReaders
+	// unmeasured holds the replies that came before each trial of a search.
+	unmeasured []reply.Totals
+}
+
+// newReplyFlows is the flow.Kind of replies(…).
+func newReplyFlows(_ context.Context, env *execution) (Flow, error) {
+	return &replyFlows{execution: env}, nil
+}
+
+// replyReaders holds readers in script order. Those with one request topic are its flow.Tracker.
 type replyReaders []*replyReader
 
 // replyPollInterval is how often a waiting phase checks the matcher.
 const replyPollInterval = 10 * time.Millisecond
 
-// openReplies starts the readers, and attaches each to the shards of its request topic.
-func (s *scenario) openReplies(ctx context.Context) error {
+// Open implements flow.Flow. It starts the readers, and attaches each to its request topic.
+func (s *replyFlows) Open(ctx *setup.IdleContext) error {
 	for _, flow := range s.plan.AllReplies() {
 		if s.plan.NeedsRegistry(flow) && s.opts.Decode == nil {
 			return fmt.Errorf("%w: replies(…) can read the fields of the requests in %s only with --schema-registry", setup.ErrMismatch, flow.To)
@@ -31,18 +45,17 @@ func (s *scenario) openReplies(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.replies = append(s.replies, r)
-		for _, sh := range s.shards {
-			if sh.flow.Topic.Name == flow.To {
-				sh.replies = append(sh.replies, r)
-			}
+		s.readers = append(s.readers, r)
+		if t := s.topics[flow.To]; t != nil {
+			others, _ := t.Requests.(replyReaders)
+			t.Requests = append(others, r)
 		}
 	}
 	return nil
 }
 
-// probe tracks a probe record and returns it.
-func (rs replyReaders) probe(rec *kgo.Record) *kgo.Record {
+// Probe implements flow.Tracker.
+func (rs replyReaders) Probe(rec *kgo.Record) {
 	for _, r := range rs {
 		request := r.rules.Request(r.run.parts(rec, r.requestDecoder))
 		if request.Want > 0 {
@@ -50,56 +63,80 @@ func (rs replyReaders) probe(rec *kgo.Record) *kgo.Record {
 		}
 		r.matcher.Probe(request)
 	}
-	return rec
 }
 
-// awaitProbes waits until the application has answered the probes, so that the load does not start on a cold
-// application. Unanswered probes are only noted: the application may have joined after they were sent.
-func (rs replyReaders) awaitProbes(ctx context.Context) (notes []string, err error) {
+// Ready implements flow.Flow. It waits until the application has answered the probes, so that the load does not start on
+// a cold application. Unanswered probes are only noted: the application may have joined after they were sent.
+func (s *replyFlows) Ready(ctx *setup.IdleContext) error {
+	if len(s.readers) == 0 {
+		return nil
+	}
+
+	// The reply timeout limits this wait instead.
+	ctx.Suspend()
+	s.opts.Show("waiting for the application")
 	began := time.Now()
-	for _, r := range rs {
+	for _, r := range s.readers {
 		for r.matcher.PendingProbes() > 0 && time.Since(began) < r.plan.Timeout {
 			if denied := r.denied.Load(); denied != nil {
-				return nil, fmt.Errorf("%w: %w", kclient.ErrUnreachable, *denied)
+				return fmt.Errorf("%w: %w", kclient.ErrUnreachable, *denied)
 			}
 			if err := pace.Sleep(ctx, replyPollInterval); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	for _, r := range rs {
+
+	for _, r := range s.readers {
 		r.matcher.Start()
 		if n := r.matcher.PendingProbes(); n > 0 {
-			notes = append(notes, fmt.Sprintf("%d of %d probe requests had no reply in %s after %s: the application may not have been ready when the load began",
+			s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf(
+				"%d of %d probe requests had no reply in %s after %s: the application may not have been ready when the load began",
 				n, r.probes.Load(), r.plan.Name(), plan.FormatDuration(r.plan.Timeout)))
 		}
 	}
-	return notes, nil
+	return nil
 }
 
-// request tracks a record that is about to be sent.
-func (rs replyReaders) request(rec *record, now time.Duration) {
-	// All readers of a shard have one request topic, and so one decoder.
-	clock, parts := rec.shard.run.clocks.Load, rec.shard.run.parts(&rec.kafka, rs[0].requestDecoder)
-	rec.requests = rec.requests[:0]
+// Track implements flow.Tracker.
+func (rs replyReaders) Track(list []*reply.Tracked, rec *kgo.Record, slot int, intended, now time.Duration) []*reply.Tracked {
+	// The readers have one request topic, and so one decoder.
+	clock, parts := rs[0].run.clocks.Load, rs[0].run.parts(rec, rs[0].requestDecoder)
 	for _, r := range rs {
 		request := r.rules.Request(parts)
-		request.Slot, request.Intended = rec.slot, clock.Unix(rec.intended)
-		rec.requests = append(rec.requests, r.matcher.Request(request, clock.Unix(now)))
+		request.Slot, request.Intended = slot, clock.Unix(intended)
+		list = append(list, r.matcher.Request(request, clock.Unix(now)))
 		r.checkDecoded(parts, false)
 	}
+	return list
 }
 
-// cancelRequest records that the record was rejected or aborted.
-func (rec *record) cancelRequest(aborted bool) {
-	for i, request := range rec.requests {
-		rec.shard.replies[i].matcher.Cancel(request, aborted)
+// Cancel implements flow.Tracker.
+func (rs replyReaders) Cancel(list []*reply.Tracked, aborted bool) {
+	for i, request := range list {
+		rs[i].matcher.Cancel(request, aborted)
 	}
 }
 
-// sample adds the outcomes since the last sample to a row.
-func (rs replyReaders) sample(row *report.Second) {
-	for _, r := range rs {
+// Reset implements flow.Observer.
+func (s *replyFlows) Reset(context.Context) {
+	if s.plan.Searches() {
+		s.unmeasured = append(s.unmeasured, s.readers.take())
+	}
+}
+
+// Collect implements flow.Flow.
+func (s *replyFlows) Collect(o *evaluate.Outcome, at Moment) {
+	if at == TrialEnded {
+		o.Replies = s.readers.take()
+	} else if at == Running || !s.plan.Searches() {
+		o.Replies = s.readers.totals()
+	}
+}
+
+// Sample implements flow.Observer.
+func (s *replyFlows) Sample(row *report.Second) {
+	for _, r := range s.readers {
 		r.matcher.Expire(r.run.clocks.NowNs())
 		now := reply.Sum(r.matcher.Result().Slots)
 		row.Replies = row.Replies.Plus(report.ReplySecond{
@@ -121,13 +158,29 @@ func (rs replyReaders) waitWhile(ctx context.Context, busy func(m *reply.Matcher
 	}
 }
 
-// drain waits until each request is answered or missing. After an interrupt, the unanswered requests stay pending.
-func (rs replyReaders) drain(ctx context.Context) {
-	rs.waitWhile(ctx, func(m *reply.Matcher, now int64) bool { return m.Expire(now) > 0 && m.Result().Pending > 0 })
+// Drain implements flow.Observer. It waits until each request is answered or missing. After an interrupt, the unanswered
+// requests stay pending.
+func (s *replyFlows) Drain(ctx context.Context, _ time.Duration) {
+	s.readers.waitWhile(ctx, func(m *reply.Matcher, now int64) bool { return m.Expire(now) > 0 && m.Result().Pending > 0 })
 }
 
-// awaitIdle waits until the application has sent its late replies, or has sent none for the timeout.
-func (rs replyReaders) awaitIdle(ctx context.Context) { rs.waitWhile(ctx, (*reply.Matcher).CatchingUp) }
+// AwaitIdle implements flow.Observer. It waits until the application has sent its late replies, or none for the timeout.
+func (s *replyFlows) AwaitIdle(ctx context.Context) bool {
+	s.readers.waitWhile(ctx, (*reply.Matcher).CatchingUp)
+	return true
+}
+
+// Finish implements flow.Observer.
+func (s *replyFlows) Finish(ctx context.Context, deadline time.Time) {
+	s.outcome.Findings = append(s.outcome.Findings, s.readers.finish(ctx, deadline)...)
+
+	// A wrong or repeated reply also counts if it came before, between or after the trials.
+	if s.plan.Searches() {
+		for _, t := range append(s.unmeasured, s.readers.take()) {
+			s.outcome.Replies.AddUnmeasured(t)
+		}
+	}
+}
 
 // finish judges the replies that follow the drain. It waits out the timeout of the last request, whose reply may still be
 // repeated, and then for late replies until the deadline. It returns a finding for each flow that it could not read to
@@ -166,9 +219,9 @@ func (rs replyReaders) take() (t reply.Totals) {
 	return t
 }
 
-// close stops reading. It is idempotent.
-func (rs replyReaders) close() {
-	for _, r := range rs {
+// Close implements flow.Flow.
+func (s *replyFlows) Close() {
+	for _, r := range s.readers {
 		r.client.Close()
 		r.reading.Wait()
 	}

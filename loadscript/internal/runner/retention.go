@@ -28,13 +28,11 @@ func (f *topicState) flowExpires(sc *plan.Scenario, flow *plan.Produce, elapsed 
 // the losses of another. A broker deletes a segment only when its newest record has expired. It reports whether there is
 // such a flow.
 func (f *topicState) markYoung(sc *plan.Scenario, elapsed time.Duration) (some bool) {
-	for _, sh := range f.shards {
-		young := !f.flowExpires(sc, sh.flow, elapsed)
+	for _, w := range f.Writers {
+		young := !f.flowExpires(sc, w.Plan, elapsed)
 		some = some || young
-		for _, p := range sh.clients {
-			for _, stream := range p.streams {
-				stream.SetYoung(young)
-			}
+		for _, stream := range w.Streams {
+			stream.SetYoung(young)
 		}
 	}
 	return some

@@ -1,17 +1,13 @@
 package runner
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
@@ -26,67 +22,22 @@ import (
 // scenario drives one scenario of a plan.
 type scenario struct {
 	*execution
+	opts     Options
 	position position
-	fixtures *setup.Fixtures
 
-	topics    map[string]*topicState
-	shards    []*shard
-	consumers consumers
-	watched   watchedGroups
+	flows     []Flow // one of each kind; empty until the scenario is prepared
 	incidents incidents
-	replies   replyReaders // nil without replies(…)
 	malformed malformedFlows
 
 	meter   *meter
 	partial *distributed.Writer
-	outcome *evaluate.Outcome
 
 	checkpoints  *checkpoints // of the whole run; nil if none are wanted
 	checkpointer checkpointer
 }
 
-// execution is what a scenario's producers and consumers share: the identity of their records, the clock, and the
-// metrics.
-type execution struct {
-	plan     *plan.Scenario // the same as schedule.Plan
-	schedule *workload.Schedule
-	opts     Options
-	admin    *kadm.Client
-	conn     *kgo.Client // admin's, for the requests that kadm lacks
-	runID    uint64      // identifies this scenario's records, because scenarios may share topics
-	probeID  uint64
-
-	clocks   *measure.Clocks
-	links    *links
-	inFlight *inFlight
-	metrics  *measure.Metrics
-	sampler  *measure.Sampler
-	timeline *measure.Timeline
-	inputs   *inputLog // nil without a verify hook
-}
-
 // position locates a scenario in the plan, for the live display.
 type position struct{ index, count, round int }
-
-// topicState is one topic of a running scenario.
-type topicState struct {
-	plan        plan.Topic
-	partitions  int32
-	created     bool // created by this run
-	begin       []int64
-	ledger      *ledger.Topic
-	shards      []*shard               // that write to it
-	stalls      []measure.StallTracker // by partition
-	counters    []measure.Partition
-	ends        logEnds
-	settings    workload.Settings // on the cluster
-	replication int
-	logStart    []int64        // log start offsets at verification; nil if retention cannot have applied
-	skipped     ledger.Verdict // the most losses that the violationWatcher confirmed
-	base        atomic.Int64   // offset base in the ledger; above 0 once the topic was re-created
-	deleted     bool           // the topic no longer existed at verification
-	grown       atomic.Bool    // partitions were added during the run
-}
 
 func newScenario(p *plan.Plan, index int, conn *kgo.Client, admin *kadm.Client, fx *setup.Fixtures,
 	partial *distributed.Writer, opts Options) *scenario {
@@ -96,15 +47,18 @@ func newScenario(p *plan.Plan, index int, conn *kgo.Client, admin *kadm.Client, 
 	}
 	s := &scenario{
 		execution: &execution{
-			plan: c.Plan, schedule: c, opts: opts, admin: admin, conn: conn,
+			plan: c.Plan, schedule: c, admin: admin, conn: conn, fixtures: fx,
+			topics: map[string]*topicState{}, Groups: map[string]memberGroup{}, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
 			runID: opts.RunID + uint64(index)*2, probeID: opts.RunID + uint64(index)*2 + 1,
-			clocks: clocks, links: &links{plan: c.Plan, opts: opts}, inFlight: newInFlight(c), metrics: measure.NewMetrics(c),
+			clocks: clocks, links: &links{plan: c.Plan, client: opts.client()}, inFlight: newInFlight(c), metrics: measure.NewMetrics(c),
 			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
 		},
-		position: position{index: index, count: len(p.Scenarios)}, fixtures: fx, topics: map[string]*topicState{},
-		partial: partial, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
+		opts: opts, position: position{index: index, count: len(p.Scenarios)}, partial: partial,
 	}
-	s.watched = newWatchedGroups(s.execution)
+	s.execution.opts = flowOptions{
+		Segment: opts.Segment, Dead: opts.Dead, Grace: opts.Grace, LateLimit: opts.LateLimit, Virtual: opts.Virtual,
+		Decode: opts.Decode, Note: opts.Note, Drill: opts.drill(), Show: s.show,
+	}
 	s.meter = newMeter(s)
 	s.sampler = s.meter.sampler
 	return s
@@ -134,22 +88,22 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	} else {
 		_ = pace.Sleep(ctx, s.plan.Start) // runLoad notices a cancellation
 	}
+
 	result.Started, result.Ran = time.Now(), true
 	s.checkpointer.started = result.Started
 	if err := s.runLoad(ctx, result); err != nil {
 		return err
 	}
+
 	s.stopClients(context.WithoutCancel(ctx))
 	err := s.verify(ctx)
 	s.runVerifyHook(ctx)
-	s.addNotes()
-	s.checkSchemas()
-	s.checkFiles()
+	s.noteChangedTopics()
+	s.checkGenerators()
 	s.outcome.VerifyErr = err
-	if !s.plan.Searches() { // A search has kept the results of one trial.
-		s.collectApplication(s.outcome)
-	}
-	evaluator := s.collect(ctx)
+
+	evaluator := s.collect(ctx, Verified)
+	s.outcome.Notes = append(s.outcome.Notes, evaluate.ModelNotes(s.schedule)...)
 	final := evaluate.Describe(s.schedule, s.outcome.Topics) // the stages may have changed
 	result.Config, result.Stages, result.WarmupNs = final.Config, final.Stages, final.WarmupNs
 	if s.opts.Segment.Distributed() {
@@ -169,18 +123,12 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 
 // prepare creates topics and clients and waits until records flow, so that the clock does not start on a cold cluster.
 func (s *scenario) prepare(parent context.Context) error {
-	s.opts.Progress(s.snapshot("preparing"))
+	s.show("preparing")
 	ctx, cancel := s.idleContext(parent, "preparing", s.opts.Prepare)
 	defer cancel()
 	err := s.open(ctx)
 	if err != nil && ctx.TimedOut() {
 		err = fmt.Errorf("%w; no progress for %s: if the cluster needs longer, raise --prepare-limit", err, s.opts.Prepare)
-	}
-	if err == nil && s.replies != nil { // limited by the reply timeout instead
-		s.opts.Progress(s.snapshot("waiting for the application"))
-		var notes []string
-		notes, err = s.replies.awaitProbes(parent)
-		s.outcome.Notes = append(s.outcome.Notes, notes...)
 	}
 	return err
 }
@@ -195,48 +143,48 @@ func (s *scenario) idleContext(parent context.Context, phase string, limit time.
 }
 
 func (s *scenario) open(ctx *setup.IdleContext) error {
-	for _, f := range s.plan.ShareConsumers() {
-		if err := s.fixtures.Groups.CheckShare(ctx, f.Share); err != nil {
-			return fmt.Errorf("%w: %w", setup.ErrMismatch, err)
+	// A kind may refuse the cluster, which is still unchanged at this point.
+	for _, kind := range allKinds {
+		f, err := kind(ctx, s.execution)
+		if err != nil {
+			return err
 		}
+		s.flows = append(s.flows, f)
 	}
+
 	if err := s.openTopics(ctx); err != nil {
 		return err
 	}
 	s.outcome.Notes = append(s.outcome.Notes, s.fixtures.Claim(ctx, s.plan)...)
-	for _, w := range s.watched {
-		w.warnIfAbsent(ctx)
-	}
 	notes, err := s.links.open()
 	s.outcome.Notes = append(s.outcome.Notes, notes...)
 	if err != nil {
 		return err
 	}
+	if s.opts.Control != nil && s.plan.Injects(plan.OnFailpoint) {
+		s.outcome.Notes = append(s.outcome.Notes,
+			"the broker ran with disk and clock failpoints from the start, because this scenario's faults need them")
+	}
 	s.checkRepeatedIDs()
 	if err := s.openInputs(); err != nil {
 		return err
 	}
-	if err := s.openProducers(); err != nil {
-		return err
-	}
-	if err := s.openReplies(ctx); err != nil {
-		return err
-	}
-	probes, err := newProber(s)
-	if err != nil {
-		return err
-	}
-	if err := s.openConsumers(ctx, probes.covered); err != nil {
-		return err
-	}
-	if err := s.consumers.awaitAssignment(ctx); err != nil {
-		return err
+
+	// All flows are open before any sends a probe, so that every reader sees it.
+	for _, f := range s.flows {
+		if err := f.Open(ctx); err != nil {
+			return err
+		}
 	}
 	if err := s.openWatcher(ctx); err != nil {
 		return err
 	}
-	probes.consumers = s.consumers
-	return probes.run(ctx)
+	for _, f := range s.flows {
+		if err := f.Ready(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // openTopics provisions the scenario's topics and opens a ledger for each.
@@ -262,29 +210,14 @@ func (s *scenario) openTopics(ctx *setup.IdleContext) error {
 				"add a consume(…), raise its %s, or set verify = []", name, t.Settings.Retention())
 		}
 	}
-	s.noteIdleMembers()
 	return nil
 }
 
-// noteIdleMembers warns about each consumer group that has more members than its topic has partitions.
-func (s *scenario) noteIdleMembers() {
-	for _, f := range s.plan.Consume {
-		partitions := int(s.topics[f.Topic.Name].partitions)
-		if f.Share == nil && f.Members > partitions {
-			s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf(
-				"topic %s has %s, which leaves %d of the %d members of group %s idle: give it more partitions, as in topic(%[1]q, partitions = %[4]d)",
-				f.Topic.Name, text.Plural(partitions, "partition"), f.Members-partitions, f.Members, f.Group))
-		}
-	}
-}
-
-// stopClients closes the producers first, so that every outcome is final, and then the consumers.
+// stopClients closes the flows, and waits until every outcome is final.
 func (s *scenario) stopClients(ctx context.Context) {
-	for _, sh := range s.shards {
-		sh.close()
+	for _, f := range s.flows {
+		f.Close()
 	}
-	s.consumers.stop()
-	s.replies.close()
 	for range 200 { // a closed client calls its promises from another goroutine
 		if s.inFlight.records.Load() == 0 {
 			return
@@ -307,7 +240,7 @@ func (s *scenario) close() {
 // as the run was large, so only a lack of progress ends it, even after an interrupt.
 func (s *scenario) verify(ctx context.Context) error {
 	s.meter.phase.Store("verifying")
-	s.opts.Progress(s.snapshot("verifying"))
+	s.show("verifying")
 	limit := max(phaseTimeout(ctx, s.opts, s.plan.Drain), s.opts.Grace)
 	work, cancel := s.idleContext(context.WithoutCancel(ctx), "verifying", limit)
 	defer cancel()
@@ -318,52 +251,20 @@ func (s *scenario) verify(ctx context.Context) error {
 	return err
 }
 
-// shardCount returns how many goroutines pace the clients of produce flow f: enough for its load, but not one per client,
-// because each wakes up a thousand times a second. Each has its own random streams, so the count must depend on the plan
-// alone, and not on the machine.
-func shardCount(sc *plan.Scenario, f, clients int) int {
-	const (
-		fewest, unknownLoad, most = 4, 16, 64
-		// One shard generates this much per second with a small part of a core.
-		records, bytes = 50_000, 100e6
-	)
-	flow := &sc.Produce[f]
-	if sc.Executor != nil || flow.Encodes() {
-		return min(clients, unknownLoad)
-	}
-	rate := cmp.Or(flow.Rate, sc.PeakRate()*sc.SharedFraction(f))
-	return min(clients, int(min(max(rate/records, rate*flow.Value.MeanSize()/bytes, fewest), most)))
-}
-
 func roundTime(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }
-
-// countError counts an error for the report.
-func (x *execution) countError(err error) {
-	text := err.Error()
-	if errors.Is(err, kgo.ErrClientClosed) {
-		text = "no response by the end of the run"
-	}
-	x.metrics.CountError(text)
-}
 
 // runLoad runs the scenario from the first record to the last response. It returns an error only if the load could not
 // start.
 func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	work := context.WithoutCancel(ctx)
-	s.watched.reset(ctx)
+	s.resetObservers(ctx)
 	s.clocks.Start(s.plan.Start)
 	close(s.clocks.Started)
-	for _, sh := range s.shards {
-		for _, p := range sh.clients {
-			if p.txn != nil {
-				p.txn.start()
-			}
-		}
-	}
 	if s.plan.Searches() {
 		s.searchWithIncidents(ctx, result) // a plan with find_max_rate has no faults
 		return nil
 	}
+
 	executor, drain := newExecutor(s), newDrainer(s)
 	s.meter.sampler.Rebase()
 	s.timeline.Begin(s.plan.Name, time.Now())
@@ -378,6 +279,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	if err != nil {
 		return err
 	}
+
 	stop := s.meter.start(work)
 	switch {
 	case s.schedule.Closed():
@@ -400,6 +302,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 		executor.recordEarlyStop(ctx)
 		heal()
 	}
+
 	drain.settle(ctx)
 	waitForApplication := s.awaitApplication(ctx)
 	if s.opts.Segment.Distributed() {

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -32,16 +33,13 @@ type search struct {
 	outcome    *evaluate.Outcome
 	executor   *executor
 	drain      *drainer
-	collect    func(context.Context) *evaluate.Evaluator
+	collect    func(context.Context, Moment) *evaluate.Evaluator
 	metrics    *measure.Metrics
 	firstEvent int // index of the current trial's first event
 
-	watched            watchedGroups
-	replies            replyReaders
-	awaitApplication   func(context.Context) (wait func())
-	collectApplication func(*evaluate.Outcome)
-	// unmeasured holds the replies that came before each trial.
-	unmeasured []reply.Totals
+	flows            []Flow
+	resetObservers   func(context.Context)
+	awaitApplication func(context.Context) (wait func())
 }
 
 // newSearch requires that the scenario's clients are open.
@@ -50,7 +48,7 @@ func newSearch(s *scenario) *search {
 		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight,
 		meter: s.meter, timeline: s.timeline,
 		metrics: s.metrics, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
-		watched: s.watched, replies: s.replies, awaitApplication: s.awaitApplication, collectApplication: s.collectApplication,
+		flows: s.flows, resetObservers: s.resetObservers, awaitApplication: s.awaitApplication,
 	}
 }
 
@@ -61,7 +59,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
 	}
-	x.collectApplication(x.outcome) // An interrupt may come before the first trial.
+	collectRunning[Observer](x.flows, x.outcome) // An interrupt may come before the first trial.
 	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
 	var kept measurement
 	passed := map[float64]measurement{} // by rate; further trials can lower the result
@@ -117,15 +115,9 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	}
 	x.restore(kept)
 	if len(b.Trials) > 0 {
-		x.finishReplies(ctx)
-	}
-}
-
-// finishReplies adds the wrong and repeated replies that came before, between and after the trials to the results.
-func (x *search) finishReplies(ctx context.Context) {
-	x.outcome.Findings = append(x.outcome.Findings, x.replies.finish(ctx, time.Now())...)
-	for _, t := range append(x.unmeasured, x.replies.take()) {
-		x.outcome.Replies.AddUnmeasured(t)
+		for _, o := range inRole[Observer](x.flows) {
+			o.Finish(ctx, time.Now())
+		}
 	}
 }
 
@@ -150,10 +142,15 @@ func (x *search) awaitDrain(ctx context.Context) {
 	wait()
 }
 
-// awaitIdle lets the application finish what the drain has left. It returns false if a watched group stops committing.
+// awaitIdle lets the application finish what the drain has left. It returns false if the application stalls.
 func (x *search) awaitIdle(ctx context.Context) bool {
-	x.replies.awaitIdle(ctx)
-	return x.watched.awaitIdle(ctx)
+	// An application commits after it has written its output, so the last kind comes first.
+	for _, o := range slices.Backward(inRole[Observer](x.flows)) {
+		if !o.AwaitIdle(ctx) {
+			return false
+		}
+	}
+	return true
 }
 
 // try offers one rate for the hold time, drains, and evaluates the SLO. defective is set if replies failed for another
@@ -162,8 +159,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	e := x.plan.Executor
 	stages := []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Hold, From: rate, To: rate}}
 	x.schedule.SetStages(stages, 0)
-	x.watched.reset(ctx)
-	x.unmeasured = append(x.unmeasured, x.replies.take())
+	x.resetObservers(ctx)
 	x.clocks.Start(x.plan.Start)
 	x.reset()
 	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, plan.FormatRate(rate)), time.Now())
@@ -172,9 +168,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	x.awaitDrain(ctx)
 	stop()
 
-	x.collectApplication(x.outcome)
-	x.outcome.Replies = x.replies.take()
-	evaluator := x.collect(ctx)
+	evaluator := x.collect(ctx, TrialEnded)
 	r := evaluate.Describe(x.schedule, x.outcome.Topics)
 	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
 	evaluator.Totals(&r)

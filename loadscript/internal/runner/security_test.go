@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/standins"
@@ -130,7 +131,7 @@ func TestCommonName(t *testing.T) {
 	}
 	s.AllowCommonName = true
 	expect(t, secured(t, addrs, s, 0), plan.ExitPass)
-	conn, err := upstream(Options{Security: s})(t.Context(), "tcp", addrs[0])
+	conn, err := upstream(kclient.Config{Security: s})(t.Context(), "tcp", addrs[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,16 +2,13 @@ package runner
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
-	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -66,31 +63,6 @@ func TestMergeComparesDeliveriesWithAcknowledgements(t *testing.T) {
 		sc := mergeOne(t, bytes.Replace(partial, []byte(`"rate":77`), []byte(`"rate":0`), 1))
 		if sc.Drain.Converged || sc.ExitCode == 0 || !strings.Contains(sc.Drain.Detail, "of the 1500 acknowledged records of orders") {
 			t.Errorf("exit code %d, %+v: want the missing deliveries", sc.ExitCode, sc.Drain)
-		}
-	})
-}
-
-// Only the part of a rebalance after the start of the load is recorded, and a segment notices its end.
-func TestRebalancesAroundTheStart(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		clocks := measure.NewClocks()
-		clocks.ZeroNs.Store(time.Now().Add(10 * time.Second).UnixNano())
-		f := &consumeFlow{
-			run: &execution{clocks: clocks, timeline: measure.NewTimeline(nil, clocks, nil),
-				opts: Options{Segment: workload.Segment{Index: 1, Of: 2}}},
-			plan: &plan.Consume{Group: "billing"}, topic: &topicState{plan: plan.Topic{Name: "orders"}, partitions: 2},
-			assignment: assignment{owners: map[int32]int{0: 1}, held: map[int]int{0: 1}, running: true},
-		}
-		// before, across and after the start
-		for _, took := range []time.Duration{time.Second, 11 * time.Second, 3 * time.Second} {
-			f.reassign(0, map[string][]int32{"orders": {0}}, -1)
-			time.Sleep(took)
-			f.reassign(0, map[string][]int32{"orders": {0}}, 1)
-		}
-		want := []evaluate.Rebalance{{At: 0, Took: 2 * time.Second}, {At: 2 * time.Second, Took: 3 * time.Second}}
-		if !slices.Equal(f.assignment.rebalances, want) {
-			t.Errorf("%v, want %v", f.assignment.rebalances, want)
 		}
 	})
 }

@@ -21,7 +21,7 @@ import (
 // (share_member.go). Their deliveries say nothing about what the log holds, so the verifier always reads the topic back.
 
 // openShareGroup creates the flow's group on the cluster and in the ledger.
-func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err error) {
+func (s *consumeFlows) openShareGroup(ctx context.Context, f *consumeFlow) (err error) {
 	if f.topic.settings.Compacts() {
 		return fmt.Errorf("%w: topic %s is compacted, so %s would never receive some records; use cleanup.policy=delete",
 			setup.ErrMismatch, f.topic.plan.Name, f.name())
@@ -39,6 +39,11 @@ func (s *scenario) openShareGroup(ctx context.Context, f *consumeFlow) (err erro
 		}
 	}
 	f.share = f.topic.ledger.ShareGroup(f.reader, f.plan.Share.DeliveryLimit, f.plan.Share.DeadLetter != nil)
+	for name, t := range s.topics {
+		if s.plan.IsDeadLetterTopic(name) {
+			t.OnDeadLetter = append(t.OnDeadLetter, f.deadLetter)
+		}
+	}
 	if s.plan.VerifiesKeyOrder(f.plan) {
 		f.share.VerifyKeyOrder()
 	}
@@ -103,68 +108,26 @@ func (f *consumeFlow) pollShareOffsets(ctx context.Context) {
 	}
 }
 
-// shareVerdict verifies a share group, after the topics have been read back.
-func (f *consumeFlow) shareVerdict() ledger.ShareVerdict {
-	v := f.share.Verify(f.topic.logStart)
+// shareVerdict verifies a share group. During the load, a record that is not yet finished is no violation.
+func (f *consumeFlow) shareVerdict(at Moment) (v ledger.ShareVerdict) {
+	if at == Running {
+		v = f.share.Violations()
+	} else {
+		v = f.share.Verify(f.topic.logStart)
+	}
 	v.Group = f.plan.Group
 	return v
 }
 
-// readDeadLetters passes the dead letters that the run added to a topic to their share groups.
-func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
-	ends, err := kclient.EndOffsets(ctx, a.admin, t.plan.Name, t.partitions)
-	if err != nil {
-		return a.opts.client().Explain(a.plan.Drain, err)
-	}
-	unread := map[int32]kgo.Offset{}
-	for p, end := range ends {
-		if end > t.begin[p] {
-			unread[int32(p)] = kgo.NewOffset().At(t.begin[p])
-			a.offsets.Add(end - t.begin[p])
-		}
-	}
-	left := len(unread)
-	if left == 0 {
-		return nil
-	}
-	client, err := kgo.NewClient(append(a.reading.Opts("verify"), kgo.KeepControlRecords(),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.plan.Name: unread}), kgo.FetchMaxWait(100*time.Millisecond))...)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	for last := error(nil); left > 0; {
-		fetches := client.PollFetches(ctx)
-		if ctx.Err() != nil {
-			return fmt.Errorf("reading dead letters: %w", cmp.Or(last, ctx.Err()))
-		}
-		last = cmp.Or(fetches.Err(), last)
-		kclient.BackOff(client, fetches)
-		fetches.EachRecord(func(r *kgo.Record) {
-			a.consumers.deadLetter(r)
-			if r.Offset+1 == ends[r.Partition] {
-				left--
-			}
-		})
-		if n := fetches.NumRecords(); n > 0 {
-			a.advance(int64(n))
-		}
-	}
-	return nil
-}
-
-// deadLetter passes a record to the share group that its KIP-1191 headers name, if any.
-func (fs consumers) deadLetter(r *kgo.Record) {
+// deadLetter passes a record to the share group, if its KIP-1191 headers name this flow.
+func (f *consumeFlow) deadLetter(r *kgo.Record) {
 	headers := map[string]string{}
 	for _, h := range r.Headers {
 		headers[h.Key] = string(h.Value)
 	}
 	partition, err := strconv.ParseInt(headers["__dlq.errors.partition"], 10, 32)
 	offset, err2 := strconv.ParseInt(headers["__dlq.errors.offset"], 10, 64)
-	for _, f := range fs {
-		if f.share != nil && err == nil && err2 == nil && headers["__dlq.errors.group"] == f.group &&
-			headers["__dlq.errors.topic"] == f.topic.plan.Name {
-			f.share.DeadLetter(int32(partition), offset)
-		}
+	if err == nil && err2 == nil && headers["__dlq.errors.group"] == f.group && headers["__dlq.errors.topic"] == f.topic.plan.Name {
+		f.share.DeadLetter(int32(partition), offset)
 	}
 }

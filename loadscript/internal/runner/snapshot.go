@@ -44,3 +44,5 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 	}
 	return snap
 }
+
+func (s *scenario) show(phase string) { s.opts.Progress(s.snapshot(phase)) }

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -9,25 +8,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/shape"
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
-	"github.com/streambus/streambus/loadscript/internal/records/gen"
 	"github.com/streambus/streambus/loadscript/internal/records/topiccheck"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// The check generates this many records or bytes of a flow, whichever comes first.
-const (
-	checkedRecords = 500
-	checkedBytes   = 4 << 20
-)
-
 // topicCheck compares the flows of a plan with their topics, before any of them sends.
 type topicCheck struct {
-	opts      Options
+	opts      checkOptions
 	clusterID string
 	// profiles describes the records that other producers have written to each topic.
 	profiles map[string]*topiccheck.Profile
@@ -35,6 +28,20 @@ type topicCheck struct {
 	// warnings holds what could not be checked, for the verdict of each scenario.
 	warnings  map[*plan.Scenario][]report.Warning
 	malformed map[*plan.Scenario]malformedFlows
+}
+
+// checkOptions holds the options of a run that concern the check. They are documented in package runner.
+type checkOptions struct {
+	Dedicated, AllowCapturedTopic, SkipTopicCheck bool
+	HasSubject                                    func(subject string) (bool, error)
+	Layout                                        func(subject string) (shape.Layout, error)
+	Decode                                        Decode
+	Note                                          func(format string, a ...any)
+}
+
+// newTopicCheck returns the check for a run on the cluster with the given ID.
+func newTopicCheck(opts checkOptions, clusterID string) *topicCheck {
+	return &topicCheck{opts: opts, clusterID: clusterID, profiles: map[string]*topiccheck.Profile{}}
 }
 
 // malformedFlows holds evaluate.Producer.Malformed by the index of the produce flow.
@@ -88,6 +95,7 @@ func writers(s *plan.Scenario) (list []writer) {
 	return list
 }
 
+// run returns why the plan must not run, or nil. It follows the calls of Observe.
 func (c *topicCheck) run(p *plan.Plan) error {
 	c.warnings, c.malformed = map[*plan.Scenario][]report.Warning{}, map[*plan.Scenario]malformedFlows{}
 	for i := range p.Scenarios {
@@ -177,7 +185,7 @@ func (c *topicCheck) check(s *plan.Scenario, w writer) error {
 	}
 	held = cmp.Or(held, &topiccheck.Profile{})
 	partitions := cmp.Or(c.existing[flow.Topic.Name].Partitions, int32(flow.Topic.Partitions), existing.Partitions, 1)
-	samples, err := sampleRecords(s, w, partitions)
+	samples, err := sampleRecords(s, w.source, w.value, partitions)
 	if err != nil {
 		return err
 	}
@@ -254,48 +262,6 @@ func (c *topicCheck) decodesAny(subject string, part capture.Part, samples []cap
 	return false
 }
 
-// sampleRecords returns the first records of a writer, whose source has the given number of partitions.
-func sampleRecords(s *plan.Scenario, w writer, partitions int32) (samples []capture.Record, err error) {
-	flow := &s.Produce[w.source]
-	g, err := gen.NewRecords(flow, s.RecordSeed(), w.source, 0, 1)
-	var output *gen.Values
-	if err == nil && w.value != nil {
-		output, err = gen.NewValues(*w.value, gen.SampleSeed, 0, 1)
-	}
-	if err != nil {
-		return nil, err
-	}
-	replay := newReplayer(flow, g)
-	for size := 0; len(samples) < checkedRecords && size < checkedBytes && (replay == nil || replay.cursor.Pass() == 0); {
-		g.Begin(gen.SampleTime)
-		key, keyed := g.Keys.Append([]byte{}, gen.SampleTime)
-		r := capture.Record{Value: g.Values.Append(nil, gen.SampleTime)}
-		if keyed {
-			r.Key, r.Partition = key, gen.PartitionBy(flow.Hash, key, partitions)
-		}
-		if flow.Pinned {
-			r.Partition = int32(flow.Partition)
-		}
-		if output != nil {
-			r.Value = output.Append(nil, gen.SampleTime)
-		}
-		if replay != nil {
-			r.Partition = replay.partition(r.Key, partitions)
-			for _, h := range replay.cursor.Record().Headers {
-				if gen.KeepsHeader(flow, h.Name) {
-					r.Headers = append(r.Headers, capture.Header{Name: bytes.Clone(h.Name), Value: bytes.Clone(h.Value)})
-				}
-			}
-			replay.cursor.Advance()
-		}
-		for i, h := range g.Headers {
-			r.Headers = append(r.Headers, capture.Header{Name: []byte(flow.Headers[i].Key), Value: h.Append(nil, gen.SampleTime)})
-		}
-		samples, size = append(samples, r), size+r.Size()
-	}
-	return samples, nil
-}
-
 // maskingWarnings returns what the checks of masking found in the captures of a scenario.
 func maskingWarnings(s *plan.Scenario) (list []report.Warning) {
 	for i := range s.Produce {
@@ -306,4 +272,27 @@ func maskingWarnings(s *plan.Scenario) (list []report.Warning) {
 		}
 	}
 	return list
+}
+
+// checkReplayTargets refuses a replay into a captured topic, unless the cluster is known to be another one.
+func (c *topicCheck) checkReplayTargets(p *plan.Plan) error {
+	if c.opts.AllowCapturedTopic || c.opts.Dedicated {
+		return nil
+	}
+	for i := range p.Scenarios {
+		for _, flow := range p.Scenarios[i].Produce {
+			r, origin := flow.Replay, "of this cluster"
+			switch {
+			case r == nil || !r.IntoCaptured:
+				continue
+			case r.ClusterID == "" || c.clusterID == "":
+				origin = "of a cluster that may be this one"
+			case r.ClusterID != c.clusterID:
+				continue
+			}
+			return fmt.Errorf("%w: %s was captured from topic %s %s, whose consumers would process the records again: "+
+				"name another topic with replay(…, to = …), or pass --allow-captured-topic", setup.ErrMismatch, flow.Value.Path, flow.Topic.Name, origin)
+		}
+	}
+	return nil
 }

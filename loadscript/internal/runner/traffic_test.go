@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"bytes"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
-	"github.com/streambus/streambus/loadscript/internal/records/gen"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
@@ -154,36 +152,6 @@ func TestAnUnsetLingerIsNoted(t *testing.T) {
 		if noted := strings.Contains(fmt.Sprint(s.Notes), "1.0 records per batch, because linger is not set"); noted != c.noted {
 			t.Errorf("%+v: notes %q", c, s.Notes)
 		}
-	}
-}
-
-func TestRandomLettersAreCompressed(t *testing.T) {
-	letters, err := gen.NewValues(plan.Value{Kind: plan.ValueBytes, Size: 1000, Letters: true}, 1, 0, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"gzip", "zstd"} {
-		compressor, err := newCompressor(&plan.Produce{Compression: name, JavaBatch: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		value := letters.Append(nil, 0)
-		out, codec := compressor.Compress(new(bytes.Buffer), value)
-		if back, err := kgo.DefaultDecompressor().Decompress(out, codec); len(out) > 700 || !bytes.Equal(back, value) {
-			t.Errorf("%s: %d bytes, which decompress to %d: %v", name, len(out), len(back), err)
-		}
-	}
-}
-
-func TestRotationLeavesAnUnreachableLeader(t *testing.T) {
-	p := newPartitioner(&plan.Produce{Partitioner: plan.Rotate, Linger: time.Second}, 1<<20, 3, 0, 1)
-	var got []int32
-	for i := range time.Duration(7) {
-		p.idled = true
-		got = append(got, p.place(100, i*time.Second))
-	}
-	if !slices.Equal(got, []int32{0, 0, 1, 1, 2, 2, 0}) {
-		t.Errorf("partitions %v", got)
 	}
 }
 

@@ -3,14 +3,12 @@ package runner
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/ledger"
@@ -54,14 +52,9 @@ const (
 	// maxTransactionAge ends a transaction early at a low rate, before the broker's transaction timeout would abort it.
 	maxTransactionAge  = 10 * time.Second
 	transactionTimeout = time.Minute
-	// endTxnTimeout limits the flush and the EndTxn request.
-	endTxnTimeout = 45 * time.Second
 	// minQueueSize is the minimum capacity of a producer's queue.
 	minQueueSize = 1024
 )
-
-// endTxnKey is the API key of EndTxn.
-const endTxnKey = 26
 
 // OnBrokerWrite implements kgo.HookBrokerWrite. A commit that was never written cannot have succeeded. One that was
 // written twice may have succeeded the first time, whatever the second response says.
@@ -266,11 +259,6 @@ func (x *txnProducer) conclude(commit, intended bool, err error) {
 			rec.aborted(intended)
 		}
 	}
-}
-
-// abortedByBroker reports whether the error proves that the broker aborted the transaction.
-func abortedByBroker(err error) bool {
-	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, kerr.TransactionAbortable)
 }
 
 // sequenceRanges returns the range of sequence numbers that a transaction covers in each stream.

@@ -30,13 +30,12 @@ import (
 
 // verifier completes the ledger of each topic after the load. At least one reader must have read the whole topic.
 type verifier struct {
-	plan      *plan.Scenario
-	opts      Options
-	admin     *kadm.Client
-	clocks    *measure.Clocks
-	topics    map[string]*topicState
-	consumers consumers
-	outcome   *evaluate.Outcome
+	plan    *plan.Scenario
+	opts    Options
+	admin   *kadm.Client
+	clocks  *measure.Clocks
+	topics  map[string]*topicState
+	outcome *evaluate.Outcome
 	// disrupted is set if brokers may have lost records that consumers had already received.
 	disrupted bool
 	reading   kclient.Config // of the clients that read back
@@ -47,8 +46,8 @@ type verifier struct {
 
 func newVerifier(s *scenario, idle *setup.IdleContext) *verifier {
 	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics,
-		consumers: s.consumers, outcome: s.outcome, idle: idle,
-		disrupted: s.incidents.seen.Load() > 0 || s.opts.Hooks != nil || s.opts.Operation != nil}
+		outcome: s.outcome, idle: idle,
+		disrupted: s.incidents.seen.Load() > 0 || s.opts.drill()}
 }
 
 // advance counts offsets that were read back, and restarts the timeout.
@@ -155,21 +154,21 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
 		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))
 	}
-	for _, flow := range a.consumers {
-		if flow.topic != f || mustReadBack || flow.share != nil {
+	for _, r := range f.Readers {
+		if mustReadBack || r.Ledger == nil {
 			continue
 		}
-		all := flow.reader.Behind() == 0
+		all := r.Ledger.Behind() == 0
 		for p, end := range ends {
 			// A consumer that read nothing because nothing was written to an existing topic is also at the end.
-			if base := f.base.Load(); flow.reader.Position(int32(p)) >= base+end || base == 0 && end == f.begin[p] {
-				flow.reader.Complete(int32(p))
+			if base := f.base.Load(); r.Ledger.Position(int32(p)) >= base+end || base == 0 && end == f.begin[p] {
+				r.Ledger.Complete(int32(p))
 			} else {
 				all = false
 			}
 		}
 		// Only a read_committed consumer can tell the outcome of transactions.
-		complete = complete || all && (flow.plan.Isolation == "read_committed" || !a.transactional(f))
+		complete = complete || all && (r.ReadCommitted || !a.transactional(f))
 	}
 	if len(a.plan.Verify) == 0 {
 		return nil // the script verifies no invariant, so skip the cost of reading back
@@ -183,7 +182,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 			mustReadBack = mustReadBack || start > f.begin[p]
 		}
 	}
-	if !mustReadBack && (complete || !written(a.plan, f.plan.Name) && len(a.consumers.of(f)) > 0) {
+	if !mustReadBack && (complete || !written(a.plan, f.plan.Name) && len(f.Readers) > 0) {
 		return nil
 	}
 	return a.readBack(ctx, f, ends)
@@ -340,4 +339,49 @@ func unread(f *topicState, reader *ledger.Reader, starts, ends []int64,
 		next[p] = kgo.NewOffset().At(position[p])
 	}
 	return next, position
+}
+
+// readDeadLetters passes the dead letters that the run added to a topic to their share groups.
+func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
+	ends, err := kclient.EndOffsets(ctx, a.admin, t.plan.Name, t.partitions)
+	if err != nil {
+		return a.opts.client().Explain(a.plan.Drain, err)
+	}
+	unread := map[int32]kgo.Offset{}
+	for p, end := range ends {
+		if end > t.begin[p] {
+			unread[int32(p)] = kgo.NewOffset().At(t.begin[p])
+			a.offsets.Add(end - t.begin[p])
+		}
+	}
+	left := len(unread)
+	if left == 0 {
+		return nil
+	}
+	client, err := kgo.NewClient(append(a.reading.Opts("verify"), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.plan.Name: unread}), kgo.FetchMaxWait(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for last := error(nil); left > 0; {
+		fetches := client.PollFetches(ctx)
+		if ctx.Err() != nil {
+			return fmt.Errorf("reading dead letters: %w", cmp.Or(last, ctx.Err()))
+		}
+		last = cmp.Or(fetches.Err(), last)
+		kclient.BackOff(client, fetches)
+		fetches.EachRecord(func(r *kgo.Record) {
+			for _, receive := range t.OnDeadLetter {
+				receive(r)
+			}
+			if r.Offset+1 == ends[r.Partition] {
+				left--
+			}
+		})
+		if n := fetches.NumRecords(); n > 0 {
+			a.advance(int64(n))
+		}
+	}
+	return nil
 }

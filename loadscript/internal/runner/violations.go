@@ -15,9 +15,9 @@ import (
 
 // violationWatcher checks the ledgers while the load runs, and announces violations as it finds them (D11).
 type violationWatcher struct {
-	run       *execution
-	topics    map[string]*topicState
-	consumers *consumers // grows while the scenario is prepared
+	run    *execution
+	topics map[string]*topicState
+	flows  *[]Flow // grows while the scenario is prepared
 
 	suspected map[string]int64 // by topic: the records that the previous check found skipped
 	announced map[string]int64 // by invariant: the count at its last announcement
@@ -33,7 +33,7 @@ const (
 )
 
 func newViolationWatcher(s *scenario) *violationWatcher {
-	return &violationWatcher{run: s.execution, topics: s.topics, consumers: &s.consumers,
+	return &violationWatcher{run: s.execution, topics: s.topics, flows: &s.flows,
 		suspected: map[string]int64{}, announced: map[string]int64{}}
 }
 
@@ -45,7 +45,9 @@ func (w *violationWatcher) watch(ctx context.Context) {
 		for _, t := range w.run.plan.Topics() {
 			verdicts = append(verdicts, w.check(ctx, w.topics[t.Name]))
 		}
-		for _, v := range evaluate.Violations(w.run.plan, verdicts, w.consumers.shareViolations()) {
+		var soFar evaluate.Outcome
+		collectRunning[Consumer](*w.flows, &soFar)
+		for _, v := range evaluate.Violations(w.run.plan, verdicts, soFar.ShareGroups) {
 			w.record(v)
 		}
 		pause = min(max(violationInterval, violationBudget*time.Since(begun)), time.Minute)
@@ -123,16 +125,4 @@ func (w *violationWatcher) violations() (list []report.Invariant, count int64) {
 		count += v.Count
 	}
 	return slices.Clone(w.found), count
-}
-
-// shareViolations returns what the share groups' ledgers know so far.
-func (fs consumers) shareViolations() (list []ledger.ShareVerdict) {
-	for _, f := range fs {
-		if f.share != nil {
-			v := f.share.Violations()
-			v.Group = f.plan.Group
-			list = append(list, v)
-		}
-	}
-	return list
 }

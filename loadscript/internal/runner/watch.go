@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
@@ -44,10 +46,12 @@ type watchedGroup struct {
 	drain    report.WatchedDrain
 }
 
-// watchedGroups holds a scenario's watched groups in script order.
+// watchedGroups holds the groups in script order. It implements flow.Flow, flow.Observer and flow.Poller.
 type watchedGroups []*watchedGroup
 
-func newWatchedGroups(run *execution) (groups watchedGroups) {
+// newWatchFlows is the flow.Kind of watch(…).
+func newWatchFlows(_ context.Context, run *execution) (Flow, error) {
+	var groups watchedGroups
 	for _, w := range run.plan.Watch {
 		inputs := run.plan.WrittenTopics()
 		if w.Topic != "" {
@@ -56,8 +60,25 @@ func newWatchedGroups(run *execution) (groups watchedGroups) {
 		groups = append(groups, &watchedGroup{run: run, plan: w, inputs: inputs, polling: make(chan struct{}, 1),
 			group: groupwatch.NewGroup(w.Group), reads: groupwatch.NewTopics(inputs)})
 	}
-	return groups
+	return groups, nil
 }
+
+// Open implements flow.Flow.
+func (ws watchedGroups) Open(ctx *setup.IdleContext) error {
+	for _, w := range ws {
+		w.warnIfAbsent(ctx)
+	}
+	return nil
+}
+
+// Ready implements flow.Flow. The application may start later than the load.
+func (watchedGroups) Ready(*setup.IdleContext) error { return nil }
+
+// Close implements flow.Flow. The groups use the scenario's admin client.
+func (watchedGroups) Close() {}
+
+// Poll implements flow.Poller.
+func (ws watchedGroups) Poll(ctx context.Context) { ws.each(func(w *watchedGroup) { w.follow(ctx) }) }
 
 // each calls do for all groups concurrently.
 func (ws watchedGroups) each(do func(*watchedGroup)) {
@@ -68,8 +89,8 @@ func (ws watchedGroups) each(do func(*watchedGroup)) {
 	wg.Wait()
 }
 
-// reset starts a measurement from the groups' current offsets. Call it just before the load clock starts.
-func (ws watchedGroups) reset(ctx context.Context) {
+// Reset implements flow.Observer. The measurement starts from the groups' current offsets.
+func (ws watchedGroups) Reset(ctx context.Context) {
 	ws.each(func(w *watchedGroup) {
 		w.mu.Lock()
 		w.group, w.measured, w.drain = groupwatch.NewGroup(w.plan.Group), time.Time{}, report.WatchedDrain{}
@@ -191,11 +212,11 @@ func (w *watchedGroup) fetch(ctx context.Context) (topics []string, offsets map[
 	return topics, offsets, err
 }
 
-// sample adds the groups to a row, and their lag to the partitions' counters. They count toward the row's own lag only if
-// the scenario has no consumers.
-func (ws watchedGroups) sample(row *report.Second, topics map[string]*topicState) {
+// Sample implements flow.Observer. It also adds the lag to the partitions' counters. The groups count toward the row's own
+// lag only if the scenario has no consumers.
+func (ws watchedGroups) Sample(row *report.Second) {
 	for _, w := range ws {
-		lag, second, ok := w.sample(topics)
+		lag, second, ok := w.sample()
 		if !ok {
 			continue
 		}
@@ -212,14 +233,14 @@ func (ws watchedGroups) sample(row *report.Second, topics map[string]*topicState
 	}
 }
 
-func (w *watchedGroup) sample(topics map[string]*topicState) (lag int64, second report.WatchedSecond, ok bool) {
+func (w *watchedGroup) sample() (lag int64, second report.WatchedSecond, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.measured) > maxLagAge {
 		return 0, second, false
 	}
 	lag, second = w.group.Sample(func(key groupwatch.Key, lag int64, age time.Duration) {
-		if t := topics[key.Topic]; t != nil && key.Partition < t.partitions {
+		if t := w.run.topics[key.Topic]; t != nil && key.Partition < t.partitions {
 			t.recordLag(key.Partition, lag)
 			p := &t.counters[key.Partition]
 			p.LagTime = max(p.LagTime, age)
@@ -235,9 +256,13 @@ func (w *watchedGroup) state() (_ report.Consumer, ok bool) {
 	return w.group.Result().Consumer, !w.measured.IsZero()
 }
 
-// results returns the result of each group that could be measured.
-func (ws watchedGroups) results() map[string]groupwatch.Result {
-	results := map[string]groupwatch.Result{}
+// Collect implements flow.Flow. It omits the groups that could not be measured.
+func (ws watchedGroups) Collect(o *evaluate.Outcome, at Moment) {
+	if at == Verified && len(ws) > 0 && ws[0].run.plan.Searches() {
+		return
+	}
+
+	o.Watched = map[string]groupwatch.Result{}
 	for _, w := range ws {
 		w.mu.Lock()
 		if !w.measured.IsZero() {
@@ -245,9 +270,8 @@ func (ws watchedGroups) results() map[string]groupwatch.Result {
 			r.Progress, r.WatchedDrain = slices.Clone(r.Progress), w.drain
 			r.Members, r.FormerTopics = w.members, w.former
 			r.Topics = slices.DeleteFunc(slices.Clone(w.topics), func(topic string) bool { return !w.group.Reads(topic) })
-			results[w.plan.Group] = r
+			o.Watched[w.plan.Group] = r
 		}
 		w.mu.Unlock()
 	}
-	return results
 }

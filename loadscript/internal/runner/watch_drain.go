@@ -13,9 +13,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// awaitDrain waits until the groups have committed the load, for at most limit. A group further downstream has all its
-// input only when those before it have drained, so such groups follow in script order.
-func (ws watchedGroups) awaitDrain(ctx context.Context, limit time.Duration) {
+// Drain implements flow.Observer. It waits until the groups have committed the load. A group further downstream has all
+// its input only when those before it have drained, so such groups follow in script order.
+func (ws watchedGroups) Drain(ctx context.Context, limit time.Duration) {
 	deadline := time.Now().Add(limit)
 	var downstream watchedGroups
 	var wg sync.WaitGroup
@@ -81,9 +81,12 @@ func (w *watchedGroup) drained() bool {
 	return measured && state.Undrained == 0
 }
 
-// awaitIdle waits beyond the drain, for as long as the groups keep committing, so that the next trial of a search starts
-// without a backlog. It reports whether all groups are drained.
-func (ws watchedGroups) awaitIdle(ctx context.Context) bool {
+// Finish implements flow.Observer. Nothing that follows the drain counts.
+func (watchedGroups) Finish(context.Context, time.Time) {}
+
+// AwaitIdle implements flow.Observer. It waits for as long as the groups keep committing, so that the next trial starts
+// without a backlog.
+func (ws watchedGroups) AwaitIdle(ctx context.Context) bool {
 	return !slices.ContainsFunc(ws, func(w *watchedGroup) bool { return !w.awaitIdle(ctx) })
 }
 

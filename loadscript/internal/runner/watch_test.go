@@ -2,6 +2,7 @@ package runner
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -92,9 +94,16 @@ func TestShareGroupOfAnApplication(t *testing.T) {
 		if _, err := admin.AlterShareGroupOffsets(t.Context(), "billing", starts); err != nil {
 			t.Fatal(err)
 		}
-		w := &watchedGroup{run: &execution{admin: admin, conn: client}, plan: plan.Watch{Group: "billing"}}
-		if got, err := w.committed(t.Context()); err != nil || got["orders"][1].At != 7 {
-			t.Errorf("%v, %v", got, err)
+		sc := load(func(sc *plan.Scenario) { sc.Watch = []plan.Watch{{Group: "billing"}} }).Scenarios[0]
+		watch, err := newWatchFlows(t.Context(), &execution{plan: &sc, admin: admin, conn: client})
+		if err != nil {
+			t.Fatal(err)
+		}
+		watch.(Observer).Reset(t.Context())
+		var got evaluate.Outcome
+		watch.Collect(&got, Running)
+		if topics := got.Watched["billing"].Topics; !slices.Equal(topics, []string{"orders"}) {
+			t.Errorf("the group has offsets in %q, want orders", topics)
 		}
 		notes, err := Survey(t.Context(), load(withGroup(1)), options(c, Options{}))
 		if !strings.Contains(fmt.Sprint(notes), "group billing is a share group") {

@@ -49,13 +49,3 @@ func (h produceBytesHook) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, written
 		h.to.Add(report.Wire{ProduceBytes: int64(written)})
 	}
 }
-
-// fetchBytesHook counts the bytes of a client's fetch responses.
-type fetchBytesHook struct{ to *measure.Wire }
-
-// OnBrokerRead implements kgo.HookBrokerRead.
-func (h fetchBytesHook) OnBrokerRead(_ kgo.BrokerMetadata, key int16, read int, _, _ time.Duration, _ error) {
-	if kmsg.Key(key) == kmsg.Fetch || kmsg.Key(key) == kmsg.ShareFetch {
-		h.to.Add(report.Wire{FetchBytes: int64(read)})
-	}
-}

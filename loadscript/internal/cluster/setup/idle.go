@@ -63,5 +63,8 @@ func (p *IdleContext) Progress(done, of int, what string) {
 	}
 }
 
+// Suspend turns the idle timeout off, for a last step that has a limit of its own.
+func (p *IdleContext) Suspend() { p.timer.Stop() }
+
 // TimedOut reports whether the idle timeout ended the context.
 func (p *IdleContext) TimedOut() bool { return p.timedOut.Load() }

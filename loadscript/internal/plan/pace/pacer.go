@@ -59,6 +59,14 @@ type Counts struct {
 	Backpressured int64 `json:"Pressed"` // the part of Sent that waited for the in-flight limit
 }
 
+// Add adds other to c.
+func (c *Counts) Add(other Counts) {
+	c.Offered += other.Offered
+	c.Sent += other.Sent
+	c.Dropped += other.Dropped
+	c.Backpressured += other.Backpressured
+}
+
 // Run sends records until the schedule is exhausted or ctx ends. Records unsent at cancellation count as not offered,
 // rather than as dropped.
 func (p *Pacer) Run(ctx context.Context, sink Sink) Counts {

@@ -1,0 +1,118 @@
+package runner
+
+import (
+	"context"
+	"sync"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+)
+
+// Run implements flow.Source. Each shard sends its part of the load from its own goroutine.
+func (s *produceFlows) Run(ctx context.Context, load offeredLoad) (sum pace.Counts) {
+	s.begin.Do(func() { s.eachTransactional((*txnProducer).start) })
+	for _, sh := range s.shards {
+		sh.stopLoad = load.Stop
+		sh.stopIfUnreadable()
+	}
+
+	run := s.runOpen
+	if load.Closed {
+		run = s.runClosed
+	}
+	counts := make([]pace.Counts, len(s.shards))
+	var wg sync.WaitGroup
+	for i, sh := range s.shards {
+		wg.Go(func() { counts[i] = run(ctx, sh, load) })
+	}
+	wg.Wait()
+
+	// No further record will fill the open transactions.
+	s.eachTransactional((*txnProducer).flush)
+	for _, c := range counts {
+		sum.Add(c)
+	}
+	return sum
+}
+
+func (s *produceFlows) eachTransactional(do func(*txnProducer)) {
+	for _, sh := range s.shards {
+		for _, p := range sh.clients {
+			if p.txn != nil {
+				do(p.txn)
+			}
+		}
+	}
+}
+
+// runOpen sends a shard's records at the times that the stages plan.
+func (s *produceFlows) runOpen(ctx context.Context, sh *shard, load offeredLoad) pace.Counts {
+	if sh.flow.Follows() {
+		return pace.Counts{} // The shard of the first step drives it.
+	}
+
+	own := &plan.Scenario{Stages: s.plan.FlowStages(sh.number, load.Stages), Arrivals: s.plan.Arrivals, Seed: s.plan.Seed}
+	if sh.flow.Weight > 0 {
+		// The flows' Poisson arrivals must be independent of each other.
+		own.Seed += uint64(sh.number)
+	}
+	clock, done := s.pacerClock()
+	defer done()
+	p := pace.Pacer{
+		Clock: clock, Schedule: pace.NewSchedule(own, sh.stripe), Begin: load.Begin, LateLimit: s.opts.LateLimit,
+		Deadline: load.Until + s.plan.Drain, End: load.End,
+	}
+	if sh.replay != nil && sh.flow.Replay.Speed > 0 {
+		p.Schedule = &recordedSchedule{replayer: sh.replay, period: s.schedule.Script.Duration(), end: load.Until - load.Begin}
+	}
+
+	if sh.lifecycle != nil {
+		return sh.lifecycle.entities.Run(ctx, &p, load.Until, sh.lifecycle)
+	}
+	return p.Run(ctx, sh)
+}
+
+// runClosed sends a shard's records as the responses to earlier ones arrive.
+func (s *produceFlows) runClosed(ctx context.Context, sh *shard, load offeredLoad) pace.Counts {
+	e := s.plan.Executor
+	records := divide(int64(s.opts.Segment.Count(int(e.Records))), s.shards)
+	p := pace.Closed{Clock: s.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: load.Until,
+		Records: records[sh.index], Throttle: e.Throttle / float64(len(s.shards))}
+	if sh.replay != nil && sh.flow.Replay.Once {
+		p.Clients, p.Records = max(p.Clients, 1), sh.flow.Value.File.Records
+	}
+	if p.Clients == 0 || (e.Records > 0 && p.Records == 0) {
+		return pace.Counts{} // There are more shards than clients or records.
+	}
+
+	// Only a throttle sleeps briefly enough to need the fine clock.
+	if p.Throttle > 0 {
+		clock, done := s.pacerClock()
+		defer done()
+		p.Clock = clock
+	}
+	sh.responses = pace.NewResponses()
+	return p.Run(ctx, closedSender{sh}, sh.responses)
+}
+
+// pacerClock returns a clock for one pacer, and a function that releases it.
+func (s *produceFlows) pacerClock() (clock pace.Clock, done func()) {
+	if s.opts.Virtual {
+		return s.clocks.Load, func() {}
+	}
+	fine, err := pace.NewFine(s.clocks.Load)
+	if err != nil {
+		s.countError(err) // fall back to the coarse clock; generator.lag shows the effect
+		return s.clocks.Load, func() {}
+	}
+	return fine, func() { _ = fine.Close() }
+}
+
+// closedSender adapts a shard to a closed model.
+type closedSender struct{ *shard }
+
+// Send implements pace.Sender.
+func (w closedSender) Send(h pace.Dispatch) {
+	w.run.inFlight.records.Add(1)
+	w.shard.Send(h)
+}
