@@ -17,6 +17,7 @@ import (
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/drill"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/runner"
@@ -214,7 +215,7 @@ func (f *drillFlags) use(ctx context.Context, o *runner.Options, dir string) (do
 		o.RestartApplication = func(group string) error { return operator.RestartApplication(f.application, group) }
 	}
 	if f.verify != "" {
-		o.Verify = func(ctx context.Context, scenario string, inputs runner.InputFiles) error {
+		o.Verify = func(ctx context.Context, scenario string, inputs flow.InputFiles) error {
 			return operator.Verify(ctx, f.verify, inputs.Acknowledged, []string{
 				"SCENARIO=" + scenario, "BROKERS=" + strings.Join(o.Brokers, ","),
 				"INPUTS=" + inputs.Acknowledged, "ABORTED_INPUTS=" + inputs.Aborted, "UNCERTAIN_INPUTS=" + inputs.Uncertain,

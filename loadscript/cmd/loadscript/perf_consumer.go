@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/loadscript/internal/flow/consume"
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
-	"github.com/streambus/streambus/loadscript/internal/runner"
 	"github.com/streambus/streambus/wire/client"
 )
 
@@ -82,7 +82,7 @@ func (f *consumerPerf) check() (err error) {
 }
 
 // read returns the consumer that the flags and the properties describe.
-func (f *consumerPerf) read(properties *client.Properties) runner.CountedRead {
+func (f *consumerPerf) read(properties *client.Properties) consume.CountedRead {
 	d := clientprops.Defaults(properties, plan.Defaults{ConsumerID: "perf-consumer-client"})
 	flow := plan.Consume{
 		Topic: plan.Topic{Name: f.topic}, Group: cmp.Or(f.group, fmt.Sprint("perf-consumer-", rand.Uint32())),
@@ -100,7 +100,7 @@ func (f *consumerPerf) read(properties *client.Properties) runner.CountedRead {
 	}
 	clientprops.Reconcile(properties, d, &plan.Plan{Scenarios: []plan.Scenario{{Consume: []plan.Consume{flow}}}})
 	timeout := time.Duration(min(f.timeoutMs, plan.MaxDuration.Milliseconds())) * time.Millisecond
-	return runner.CountedRead{Flow: flow, Pattern: f.pattern, Records: f.records, Timeout: timeout}
+	return consume.CountedRead{Flow: flow, Pattern: f.pattern, Records: f.records, Timeout: timeout}
 }
 
 // perfColumns follow the two columns that say which period a line covers.
@@ -129,8 +129,8 @@ func (f *consumerPerf) run(ctx context.Context, stdout, stderr io.Writer) error 
 	default:
 		fmt.Fprintln(stdout, "start.time, end.time,", perfColumns)
 	}
-	var reported runner.ReadTotals
-	read.Progress = func(t runner.ReadTotals) {
+	var reported consume.ReadTotals
+	read.Progress = func(t consume.ReadTotals) {
 		if f.detailed && t.At.Sub(cmp.Or(reported.At, t.Start)).Milliseconds() >= f.intervalMs {
 			fmt.Fprintln(stdout, f.line(reported, t))
 			reported = t
@@ -138,7 +138,7 @@ func (f *consumerPerf) run(ctx context.Context, stdout, stderr io.Writer) error 
 	}
 	t, err := read.Run(ctx, config)
 	switch {
-	case errors.Is(err, runner.ErrNotRead):
+	case errors.Is(err, consume.ErrNotRead):
 		return usagef("%v", err)
 	case err != nil && ctx.Err() == nil:
 		return &exit{code: plan.ExitUnreachable, msg: err.Error()}
@@ -159,7 +159,7 @@ func (f *consumerPerf) run(ctx context.Context, stdout, stderr io.Writer) error 
 }
 
 // line returns the totals of t, with the rates since an earlier line, or since the start if that is the zero value.
-func (f *consumerPerf) line(earlier, t runner.ReadTotals) string {
+func (f *consumerPerf) line(earlier, t consume.ReadTotals) string {
 	// check has accepted the format.
 	first, _ := formatJavaDate(f.dateFormat, t.Start)
 	second, _ := formatJavaDate(f.dateFormat, t.At)

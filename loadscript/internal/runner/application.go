@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -19,11 +20,11 @@ import (
 // awaitApplication begins to wait for the application under test, alongside the run's own consumers. wait returns
 // when that is over. All records must have their outcome.
 func (s *scenario) awaitApplication(ctx context.Context) (wait func()) {
-	limit := s.plan.Drain
-	if s.meter.monitor.IsAborted() || s.inFlight.records.Load() > 0 {
+	limit := s.Plan.Drain
+	if s.meter.monitor.IsAborted() || s.InFlight.Records.Load() > 0 {
 		limit = min(limit, s.opts.Grace)
 	}
-	observers := inRole[Observer](s.flows)
+	observers := flow.InRole[flow.Observer](s.flows)
 	var wg sync.WaitGroup
 	for _, o := range observers {
 		wg.Go(func() { o.Drain(ctx, limit) })
@@ -33,7 +34,7 @@ func (s *scenario) awaitApplication(ctx context.Context) (wait func()) {
 	return func() {
 		wg.Wait()
 		// A search goes on observing during its next trial, and finishes after its last.
-		if !s.plan.Searches() {
+		if !s.Plan.Searches() {
 			for _, o := range observers {
 				o.Finish(ctx, deadline)
 			}
@@ -42,7 +43,7 @@ func (s *scenario) awaitApplication(ctx context.Context) (wait func()) {
 }
 
 func (s *scenario) resetObservers(ctx context.Context) {
-	for _, o := range inRole[Observer](s.flows) {
+	for _, o := range flow.InRole[flow.Observer](s.flows) {
 		o.Reset(ctx)
 	}
 }
@@ -50,37 +51,37 @@ func (s *scenario) resetObservers(ctx context.Context) {
 // checkRepeatedIDs warns if the application under test may know the run's IDs, and so skip its work. The run cannot see
 // whether it does, so this is no failure. An empty topic gets only a note, for the next run.
 func (s *scenario) checkRepeatedIDs() {
-	if !s.plan.TestsApplication() && s.opts.Verify == nil {
+	if !s.Plan.TestsApplication() && s.opts.Verify == nil {
 		return
 	}
 	var note string
-	for i := range s.plan.Produce {
-		flow := &s.plan.Produce[i]
-		why := s.plan.RepeatedIDs(flow)
+	for i := range s.Plan.Produce {
+		flow := &s.Plan.Produce[i]
+		why := s.Plan.RepeatedIDs(flow)
 		if why == "" {
 			continue
 		}
 		// The application also remembers the records that retention has deleted, so the log start does not matter.
-		if slices.ContainsFunc(s.topics[flow.Topic.Name].begin, func(end int64) bool { return end > 0 }) {
+		if slices.ContainsFunc(s.Topics[flow.Topic.Name].Begin, func(end int64) bool { return end > 0 }) {
 			text := fmt.Sprintf("topic %s already has records, and an application that deduplicates may skip this run's, because %s; "+
 				"if it does not deduplicate by what repeats, set allow_repeated_ids = True in the scenario", flow.Topic.Name, why)
 			s.opts.Note("warning: %s", text)
-			s.outcome.Warnings = append(s.outcome.Warnings, report.Warning{Kind: report.NotChecked, Check: report.CheckNewIDs, Text: text})
+			s.Outcome.Warnings = append(s.Outcome.Warnings, report.Warning{Kind: report.NotChecked, Check: report.CheckNewIDs, Text: text})
 			return
 		}
 		note = "an application that deduplicates may skip records that it knows from an earlier run, because " + why
 	}
 	if note != "" {
-		s.outcome.Notes = append(s.outcome.Notes, note)
+		s.Outcome.Notes = append(s.Outcome.Notes, note)
 	}
 }
 
 // openInputs begins to keep the scenario's records, if the verify hook needs them.
 func (s *scenario) openInputs() (err error) {
-	if s.opts.Verify == nil || len(s.plan.Produce) == 0 {
+	if s.opts.Verify == nil || len(s.Plan.Produce) == 0 {
 		return nil
 	}
-	s.inputs, err = newInputLog()
+	s.Inputs, err = flow.NewInputLog()
 	if err != nil {
 		return fmt.Errorf("storing the inputs of the verify hook: %w; set TMPDIR to a writable directory", err)
 	}
@@ -89,16 +90,16 @@ func (s *scenario) openInputs() (err error) {
 
 // runVerifyHook passes the scenario's records to the verify hook. The producers must be closed.
 func (s *scenario) runVerifyHook(ctx context.Context) {
-	if s.inputs == nil {
+	if s.Inputs == nil {
 		return
 	}
 	s.show("running the verify hook")
 	result := &evaluate.HookResult{}
-	var files InputFiles
+	var files flow.InputFiles
 	dir, err := os.MkdirTemp("", "loadscript-inputs-")
 	if err == nil {
 		defer os.RemoveAll(dir)
-		files, result.Inputs, err = s.inputs.export(ctx, dir, s.opts.Decode)
+		files, result.Inputs, err = s.Inputs.Export(ctx, dir, s.opts.Decode)
 	}
 	switch {
 	case err != nil:
@@ -106,14 +107,14 @@ func (s *scenario) runVerifyHook(ctx context.Context) {
 	case result.Inputs == 0:
 		result.NotRun = "no input was acknowledged, as with acks=0"
 	default:
-		if err := s.opts.Verify(ctx, s.plan.Name, files); err != nil {
+		if err := s.opts.Verify(ctx, s.Plan.Name, files); err != nil {
 			result.Failure = err.Error()
 		}
 	}
 	if ctx.Err() != nil {
 		result.NotRun = "the run was interrupted"
 	}
-	s.outcome.Hook = result
+	s.Outcome.Hook = result
 }
 
 // restartApplication runs the application's hook. If group is set, it then waits until a new member has joined that
@@ -125,7 +126,7 @@ func (s *scenario) restartApplication(ctx context.Context, group string) (eviden
 	if group == "" {
 		return "the hook exited with 0", s.opts.RestartApplication(group)
 	}
-	before, err := kclient.DescribeGroup(ctx, s.conn, group, "")
+	before, err := kclient.DescribeGroup(ctx, s.Conn, group, "")
 	if err != nil {
 		return "", fmt.Errorf("describing group %s: %w; without the group, the fault relies on the hook's exit code", group, err)
 	}
@@ -133,7 +134,7 @@ func (s *scenario) restartApplication(ctx context.Context, group string) (eviden
 		return "", err
 	}
 	for ctx.Err() == nil {
-		after, _ := kclient.DescribeGroup(ctx, s.conn, group, "") // An error leaves it without members.
+		after, _ := kclient.DescribeGroup(ctx, s.Conn, group, "") // An error leaves it without members.
 		for member := range after.Assignment {
 			if _, old := before.Assignment[member]; !old {
 				return "a new member joined the group", nil

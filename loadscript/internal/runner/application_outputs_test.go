@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
@@ -75,7 +76,7 @@ type outputTest struct {
 	handle                func(purchase)
 	uncommitted           bool
 	produce, checks, load string
-	verify                func(context.Context, string, InputFiles) error
+	verify                func(context.Context, string, flow.InputFiles) error
 }
 
 // test runs the scenario several times against one broker, and returns the last results.
@@ -175,7 +176,7 @@ func TestOutputsAreJudged(t *testing.T) {
 		}
 	}
 	foreign := func(o purchase) { o.send("dead", `{"id": "other"}`) }
-	refuse := func(context.Context, string, InputFiles) error { return errors.New("exit status 3") }
+	refuse := func(context.Context, string, flow.InputFiles) error { return errors.New("exit status 3") }
 	for name, c := range map[string]struct {
 		outputTest
 		code plan.ExitCode
@@ -281,7 +282,7 @@ func TestRepliesWithTheWrongIDAreNoDelay(t *testing.T) {
 func TestRepeatedIDsAreNoPlainPass(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	accept := func(context.Context, string, InputFiles) error { return nil }
+	accept := func(context.Context, string, flow.InputFiles) error { return nil }
 	for _, c := range []struct {
 		key, checks string
 		runs        int
@@ -322,7 +323,7 @@ func TestTheVerifyHookGetsWhatTheApplicationRead(t *testing.T) {
 			o.pause(200 * time.Millisecond)
 			stored <- o.ID
 		},
-		verify: func(_ context.Context, _ string, files InputFiles) error {
+		verify: func(_ context.Context, _ string, files flow.InputFiles) error {
 			var rows []string
 			for len(stored) > 0 {
 				rows = append(rows, <-stored)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
@@ -260,7 +261,7 @@ func TestBrokerDiesUnderLoad(t *testing.T) {
 		res := Run(t.Context(), p, options(c, Options{
 			Dead: dead, Grace: 300 * time.Millisecond,
 			Progress: func(s report.Snapshot) {
-				if s.Elapsed >= time.Second && s.Phase == "running" && !died(dead) {
+				if s.Elapsed >= time.Second && s.Phase == "running" && !flow.Died(dead) {
 					c.Close()
 					close(dead)
 				}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -70,9 +71,9 @@ func (s *scenario) checkpoint(final bool) {
 	if s.checkpoints == nil || !s.checkpointer.due(time.Now(), count, final) {
 		return
 	}
-	o := &evaluate.Outcome{Topics: s.topicOutcomes(), ProbeRecords: s.outcome.ProbeRecords}
-	collectRunning[Flow](s.flows, o)
-	r := evaluate.Checkpoint(s.meter.monitor, s.metrics, o, violations)
+	o := &evaluate.Outcome{Topics: s.topicOutcomes(), ProbeRecords: s.Outcome.ProbeRecords}
+	collectRunning[flow.Flow](s.flows, o)
+	r := evaluate.Checkpoint(s.meter.monitor, s.Metrics, o, violations)
 	r.Started = s.checkpointer.started
 	s.checkpoints.update(s.position.index, r)
 }

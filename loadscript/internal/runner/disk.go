@@ -31,7 +31,7 @@ func diskFull(ctx context.Context) string {
 // checkDisk ends the run if the brokers that it started have no space left and have stopped accepting records. Producers
 // retry a full disk's error, so they may show only as a second without an acknowledgement.
 func (s *scenario) checkDisk(row *report.Second) {
-	stalled := row.Acked == 0 && row.InFlight > 0 && row.WidthNs > int64(time.Second/2) && s.timeline.ActiveFaults() == ""
+	stalled := row.Acked == 0 && row.InFlight > 0 && row.WidthNs > int64(time.Second/2) && s.Timeline.ActiveFaults() == ""
 	if row.Errors == 0 && !stalled {
 		return
 	}

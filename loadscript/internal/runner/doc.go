@@ -1,5 +1,5 @@
-// Package runner runs a plan against a Kafka cluster. It owns the producers and consumers (franz-go) and takes each
-// scenario through its phases.
+// Package runner runs a plan against a Kafka cluster. It takes each scenario through its phases, and knows the
+// producers and consumers only as a flow.Flow.
 //
 //	          pace.Pacer (one per shard)
 //	             | intended
@@ -10,16 +10,16 @@
 //
 // The phases, and the type that runs each:
 //
-//	prepare   scenario, prober    open topics and clients, wait for assignments and for the probe records
+//	prepare   scenario            open topics and clients, wait for assignments and for the probe records
 //	run       executor, search    send the stages' load and inject faults, which are healed before the drain
 //	drain     drainer             wait until every record has an outcome and every consumer has caught up
 //	verify    verifier            read back any topic that no consumer read completely
 //
-// scenario holds what the phases share, and execution the part of it that producers and consumers use. With network
+// scenario holds what the phases share, and flow.Env the part of it that the flows use. With network
 // faults, clients connect through proxies from the start; admin requests bypass them.
 //
 // Other packages do the rest. setup creates and deletes topics and groups, pace times the records, ledger verifies
-// them, measure aggregates, evaluate decides the verdict, distributed merges segments, and report prints.
+// them, measure aggregates, evaluate decides the verdict, distributed merges segments, and output prints.
 //
 // Invariants:
 //

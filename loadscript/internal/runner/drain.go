@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster/rundiscovery"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
@@ -25,9 +26,9 @@ type drainer struct {
 	fixtures  *setup.Fixtures
 	admin     *kadm.Client
 	clocks    *measure.Clocks
-	topics    map[string]*topicState
-	consumers []Consumer
-	inFlight  *inFlight
+	topics    map[string]*flow.Topic
+	consumers []flow.Consumer
+	inFlight  *flow.InFlight
 	meter     *meter
 	outcome   *evaluate.Outcome
 }
@@ -35,15 +36,15 @@ type drainer struct {
 // newDrainer requires that the scenario's clients are open.
 func newDrainer(s *scenario) *drainer {
 	return &drainer{
-		plan: s.plan, opts: s.opts, fixtures: s.fixtures, admin: s.admin, clocks: s.clocks, topics: s.topics,
-		consumers: inRole[Consumer](s.flows), inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
+		plan: s.Plan, opts: s.opts, fixtures: s.Fixtures, admin: s.Admin, clocks: s.Clocks, topics: s.Topics,
+		consumers: flow.InRole[flow.Consumer](s.flows), inFlight: s.InFlight, meter: s.meter, outcome: s.Outcome,
 	}
 }
 
 // phaseTimeout returns the timeout of a phase after the last stage: limit, or less after an interrupt or the broker's
 // exit.
 func phaseTimeout(ctx context.Context, opts Options, limit time.Duration) time.Duration {
-	if ctx.Err() != nil || died(opts.Dead) {
+	if ctx.Err() != nil || flow.Died(opts.Dead) {
 		return min(opts.Grace, limit)
 	}
 	return limit
@@ -58,7 +59,7 @@ func (d *drainer) settle(ctx context.Context) {
 // awaitOutcomes waits until every sent record has an outcome.
 func (d *drainer) awaitOutcomes(ctx context.Context) {
 	end := time.Now().Add(phaseTimeout(ctx, d.opts, d.plan.Drain))
-	for d.inFlight.records.Load() > 0 && time.Now().Before(end) && !died(d.opts.Dead) {
+	for d.inFlight.Records.Load() > 0 && time.Now().Before(end) && !flow.Died(d.opts.Dead) {
 		_ = pace.Sleep(context.WithoutCancel(ctx), 5*time.Millisecond)
 		if ctx.Err() != nil && time.Until(end) > d.opts.Grace {
 			end = time.Now().Add(d.opts.Grace)
@@ -70,7 +71,7 @@ func (d *drainer) awaitOutcomes(ctx context.Context) {
 func (d *drainer) converge(ctx context.Context) {
 	begun := time.Now()
 	limit := phaseTimeout(ctx, d.opts, d.plan.Drain)
-	if d.inFlight.records.Load() > 0 { // settle has already used up the timeout
+	if d.inFlight.Records.Load() > 0 { // settle has already used up the timeout
 		limit = min(limit, d.opts.Grace)
 	}
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
@@ -83,10 +84,10 @@ func (d *drainer) converge(ctx context.Context) {
 	var overtaken string
 	checked := time.Now()
 	for {
-		if behind = d.behind(); behind == 0 && d.inFlight.records.Load() == 0 {
+		if behind = d.behind(); behind == 0 && d.inFlight.Records.Load() == 0 {
 			break
 		}
-		if d.inFlight.records.Load() == 0 && time.Since(checked) >= time.Second {
+		if d.inFlight.Records.Load() == 0 && time.Since(checked) >= time.Second {
 			if done, why := d.atEnd(work); done { // the missing records are gone, so waiting is pointless
 				overtaken = why
 				if why == "" {
@@ -96,7 +97,7 @@ func (d *drainer) converge(ctx context.Context) {
 			}
 			checked = time.Now()
 		}
-		if died(d.opts.Dead) || pace.Sleep(work, 20*time.Millisecond) != nil {
+		if flow.Died(d.opts.Dead) || pace.Sleep(work, 20*time.Millisecond) != nil {
 			break
 		}
 	}
@@ -105,10 +106,10 @@ func (d *drainer) converge(ctx context.Context) {
 	if took := int64(time.Since(begun)); d.outcome.Drain.TookNs < took { // an interrupt cut the stages short
 		d.outcome.Drain.TookNs = took
 	}
-	d.outcome.Drain.Converged = behind == 0 && d.inFlight.records.Load() == 0
+	d.outcome.Drain.Converged = behind == 0 && d.inFlight.Records.Load() == 0
 	switch {
-	case d.inFlight.records.Load() > 0:
-		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(),
+	case d.inFlight.Records.Load() > 0:
+		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.Records.Load(),
 			roundTime(time.Duration(d.outcome.Drain.TookNs)))
 	case overtaken != "":
 		d.outcome.Drain.Detail = overtaken
@@ -157,9 +158,9 @@ func (d *drainer) convergeSegments(ctx context.Context) {
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	for _, f := range d.topics {
-		if ends, err := kclient.EndOffsets(work, d.admin, f.plan.Name, f.partitions); err == nil {
+		if ends, err := kclient.EndOffsets(work, d.admin, f.Plan.Name, f.Partitions); err == nil {
 			for p, end := range ends {
-				f.ends.high[p].Store(max(f.base.Load()+end, f.ends.high[p].Load()))
+				f.Ends.High[p].Store(max(f.Base.Load()+end, f.Ends.High[p].Load()))
 			}
 		}
 	}

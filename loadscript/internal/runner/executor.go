@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
@@ -21,7 +22,7 @@ type executor struct {
 	schedule *workload.Schedule
 	opts     Options
 	clocks   *measure.Clocks
-	sources  []Source
+	sources  []flow.Source
 	meter    *meter
 	timeline *measure.Timeline
 	outcome  *evaluate.Outcome
@@ -32,19 +33,19 @@ type executor struct {
 // newExecutor requires that the scenario's clients are open.
 func newExecutor(s *scenario) *executor {
 	return &executor{
-		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, sources: inRole[Source](s.flows), meter: s.meter,
-		timeline: s.timeline, outcome: s.outcome,
+		plan: s.Plan, schedule: s.Schedule, opts: s.opts, clocks: s.Clocks, sources: flow.InRole[flow.Source](s.flows), meter: s.meter,
+		timeline: s.Timeline, outcome: s.Outcome,
 	}
 }
 
 // runOpen runs the stages of an open model, starting at begin, until they end or ctx is cancelled.
 func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.Duration) {
-	o.run(ctx, offeredLoad{Stages: stages, Begin: begin, Until: begin + (&plan.Scenario{Stages: stages}).Duration(), End: o.end})
+	o.run(ctx, flow.Load{Stages: stages, Begin: begin, Until: begin + (&plan.Scenario{Stages: stages}).Duration(), End: o.end})
 }
 
 // runClosed runs a closed model, starting at begin.
 func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
-	load := offeredLoad{Closed: true, Begin: begin}
+	load := flow.Load{Closed: true, Begin: begin}
 	if d := o.plan.Executor.Duration; d > 0 {
 		load.Until = begin + d
 	}
@@ -52,7 +53,7 @@ func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 }
 
 // run runs a load on all sources concurrently, and adds up their counts.
-func (o *executor) run(ctx context.Context, load offeredLoad) {
+func (o *executor) run(ctx context.Context, load flow.Load) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	load.Stop = func() {
@@ -90,12 +91,12 @@ func (o *executor) recordClosedStage(begin time.Duration) {
 	if o.plan.Executor.Duration > 0 {
 		duration = min(duration, o.plan.Executor.Duration)
 	}
-	o.meter.run.metrics.SetClosedStage(duration)
+	o.meter.run.Metrics.SetClosedStage(duration)
 }
 
 // recordEarlyStop records the time at which the load stopped, if that was before the end of the stages.
 func (o *executor) recordEarlyStop(ctx context.Context) {
-	stopped := ctx.Err() != nil || o.meter.monitor.IsAborted() || died(o.opts.Dead) || o.stopped.Load()
+	stopped := ctx.Err() != nil || o.meter.monitor.IsAborted() || flow.Died(o.opts.Dead) || o.stopped.Load()
 	if now := o.clocks.Load.Now(); stopped && now < o.plan.Duration() {
 		o.schedule.StoppedAt = max(now.Round(time.Millisecond), time.Millisecond)
 	}

@@ -16,36 +16,36 @@ import (
 
 // injectFaults starts the scenario's faults, timed from now. heal stops them and returns once all are healed.
 func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
-	if len(s.plan.Faults) == 0 {
+	if len(s.Plan.Faults) == 0 {
 		return func() {}, nil
 	}
 	client, err := kgo.NewClient(s.opts.client().Opts("fault")...)
 	if err != nil {
 		return nil, err
 	}
-	end, known := s.schedule.Script.Length()
+	end, known := s.Schedule.Script.Length()
 	if !known {
 		end = plan.MaxDuration // the faults end when the load has sent all its records
 	}
-	groups := maps.Clone(s.fixtures.Groups.Names())
+	groups := maps.Clone(s.Fixtures.Groups.Names())
 	for name, g := range s.Groups {
 		groups[name] = g.Name
 	}
 	engine := fault.Engine{
-		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control,
+		Clock: s.Clocks.Load.Restart(), Seed: s.Plan.Seed, Event: s.Timeline.Start, Control: s.opts.Control,
 		Members: s.changeMembers, Seeds: s.opts.Brokers, Hooks: s.opts.Hooks, Application: s.restartApplication,
 		Inspect: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
 			return faultView(ctx, client, groups, f)
 		},
 	}
-	for _, n := range []*proxy.Net{s.links.net, s.opts.Peers} {
+	for _, n := range []*proxy.Net{s.Links.Net, s.opts.Peers} {
 		if n != nil {
 			engine.Nets = append(engine.Nets, n)
 		}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { engine.Run(ctx, s.plan.Faults, end) })
+	wg.Go(func() { engine.Run(ctx, s.Plan.Faults, end) })
 	return func() {
 		cancel(fault.ErrEnd)
 		wg.Wait()

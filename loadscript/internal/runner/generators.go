@@ -25,13 +25,13 @@ func (s *scenario) checkGenerators() {
 	}
 
 	if mismatches > 0 {
-		s.outcome.Findings = append(s.outcome.Findings, report.Finding{
+		s.Outcome.Findings = append(s.Outcome.Findings, report.Finding{
 			Name: "generated values match their schema", Required: "all",
 			Measured: fmt.Sprintf("%d replaced by an earlier value; %v", mismatches, first),
 		})
 	}
 	if unreadable != nil {
-		s.outcome.Findings = append(s.outcome.Findings,
+		s.Outcome.Findings = append(s.Outcome.Findings,
 			report.Finding{Name: "data files can be sent", Required: "throughout the load", Measured: unreadable.Error()})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/text"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
@@ -65,43 +66,43 @@ func setLastStage(c *workload.Schedule, d time.Duration) {
 // runHeld runs the stages, starting at begin, and prolongs the last one until the operation has ended and the cluster has
 // recovered. The last stage must be open-ended. It returns the time at which the load was to end.
 func (s *scenario) runHeld(ctx context.Context, executor *executor, stages []plan.Stage, begin time.Duration) time.Duration {
-	planned := begin + s.schedule.Script.Duration()
+	planned := begin + s.Schedule.Script.Duration()
 	var end atomic.Int64
 	opCtx, cancel := context.WithCancel(ctx)
 	var findings []report.Finding
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		start := s.plan.Warmup + min(baselineTime, (planned-s.plan.Warmup)/2)
-		if s.clocks.Load.Sleep(opCtx, start-s.clocks.Load.Now()) != nil {
+		start := s.Plan.Warmup + min(baselineTime, (planned-s.Plan.Warmup)/2)
+		if s.Clocks.Load.Sleep(opCtx, start-s.Clocks.Load.Now()) != nil {
 			return
 		}
 		findings = s.operate(opCtx)
 		if opCtx.Err() != nil {
 			return
 		}
-		at := s.meter.monitor.EarliestEnd(s.clocks.Load.Now())
+		at := s.meter.monitor.EarliestEnd(s.Clocks.Load.Now())
 		if !slices.ContainsFunc(findings, func(f report.Finding) bool { return !f.Pass }) {
 			at = max(at, planned)
 		}
-		at = max(at, s.plan.Duration()-workload.OpenEnded+time.Second) // the last stage begins in any case
+		at = max(at, s.Plan.Duration()-workload.OpenEnded+time.Second) // the last stage begins in any case
 		s.meter.monitor.EndAt(at)
 		end.Store(int64(at))
 	})
 	executor.end = &end
 	executor.runOpen(ctx, stages, begin)
-	stoppedAt := max(s.clocks.Load.Now().Round(time.Millisecond), time.Millisecond)
-	early := ctx.Err() != nil || s.meter.monitor.IsAborted() || died(s.opts.Dead)
+	stoppedAt := max(s.Clocks.Load.Now().Round(time.Millisecond), time.Millisecond)
+	early := ctx.Err() != nil || s.meter.monitor.IsAborted() || flow.Died(s.opts.Dead)
 	if early {
 		s.meter.phase.Store("draining") // no load is offered while the operation starts its broker again
 	}
 	cancel()
 	wg.Wait()
-	s.outcome.Findings = append(s.outcome.Findings, findings...)
+	s.Outcome.Findings = append(s.Outcome.Findings, findings...)
 	if early {
-		s.schedule.StoppedAt = stoppedAt
-		return max(planned, s.clocks.Load.Now().Truncate(time.Second)+time.Second)
+		s.Schedule.StoppedAt = stoppedAt
+		return max(planned, s.Clocks.Load.Now().Truncate(time.Second)+time.Second)
 	}
-	_ = s.clocks.Load.Sleep(ctx, time.Duration(end.Load())-s.clocks.Load.Now()) // a pacer finishes with its last record
+	_ = s.Clocks.Load.Sleep(ctx, time.Duration(end.Load())-s.Clocks.Load.Now()) // a pacer finishes with its last record
 	return time.Duration(end.Load())
 }
 
@@ -129,7 +130,7 @@ func (s *scenario) operate(ctx context.Context) []report.Finding {
 	f := report.Finding{Name: "incidents", Required: "all over", Measured: text.Plural(seen, "incident"), Pass: over}
 	switch {
 	case !over:
-		f.Measured = fmt.Sprintf("%s still in progress after %s (--hook-timeout)", s.timeline.ActiveFaults(), op.Timeout)
+		f.Measured = fmt.Sprintf("%s still in progress after %s (--hook-timeout)", s.Timeline.ActiveFaults(), op.Timeout)
 	case seen == 0:
 		f.Warn, f.Detail = true, "no broker restarted and no leader changed, so the run shows nothing about such events"
 	}

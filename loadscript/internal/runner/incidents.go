@@ -25,7 +25,7 @@ const faultAftermath = time.Minute
 
 func (s *scenario) openWatcher(ctx context.Context) (err error) {
 	var topics []string
-	for _, t := range s.plan.Topics() {
+	for _, t := range s.Plan.Topics() {
 		topics = append(topics, t.Name)
 	}
 	s.incidents.watcher, err = incident.NewWatcher(ctx, s.opts.client(), topics)
@@ -35,7 +35,7 @@ func (s *scenario) openWatcher(ctx context.Context) (err error) {
 // watchIncidents passes the incidents to record until stop is called.
 func (s *scenario) watchIncidents(ctx context.Context, record func(report.Event)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	clock := s.clocks.Load // a search replaces it for each trial
+	clock := s.Clocks.Load // a search replaces it for each trial
 	var wg sync.WaitGroup
 	wg.Go(func() { s.incidents.watcher.Run(ctx, clock, record) })
 	return func() {
@@ -63,7 +63,7 @@ func (s *scenario) incidentRecorder() func(report.Event) {
 		if !known {
 			s.incidents.seen.Add(1)
 		}
-		in.index = s.timeline.Put(in.index, e)
+		in.index = s.Timeline.Put(in.index, e)
 		if ongoing := e.EndNs == 0; ongoing && !in.ongoing {
 			s.incidents.ongoing.Add(1)
 		} else if !ongoing && in.ongoing {
@@ -79,7 +79,7 @@ func (s *scenario) faultExplains(e report.Event) bool {
 	if s.opts.Control == nil && s.opts.Hooks == nil {
 		return false
 	}
-	return slices.ContainsFunc(s.timeline.Events(), func(f report.Event) bool {
+	return slices.ContainsFunc(s.Timeline.Events(), func(f report.Event) bool {
 		return f.Kind == "fault" && f.Error == "" && (f.EndNs == 0 || e.TNs < f.EndNs+int64(faultAftermath))
 	})
 }
@@ -96,7 +96,7 @@ func (s *scenario) searchWithIncidents(ctx context.Context, result *report.Scena
 	stop()
 	s.incidents.seen.Store(int64(len(seen)))
 	for _, e := range seen {
-		s.outcome.Notes = append(s.outcome.Notes, fmt.Sprintf("incident %s into the search: %s (%s)",
+		s.Outcome.Notes = append(s.Outcome.Notes, fmt.Sprintf("incident %s into the search: %s (%s)",
 			plan.FormatDuration(time.Duration(e.TNs).Round(time.Second)), e.Name, e.Target))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/tools/testenv"
@@ -18,18 +19,18 @@ func TestInFlightLimits(t *testing.T) {
 		change func(*plan.Scenario)
 		want   int64 // records in flight when the broker stalls
 	}{
-		"small records":        {200, func(*plan.Scenario) {}, DefaultMaxInFlight},
+		"small records":        {200, func(*plan.Scenario) {}, flow.DefaultMaxInFlight},
 		"large records":        {large, func(*plan.Scenario) {}, workload.MaxInFlightBytes / large},
 		"the script's limit":   {large, func(sc *plan.Scenario) { sc.MaxInFlight = 2000 }, 2000},
 		"a large transaction":  {large, func(sc *plan.Scenario) { sc.Produce[0].Transaction = &plan.Txn{Records: 1000} }, 4000},
 		"large, at full speed": {large, under(plan.Executor{Kind: "full_speed", Duration: time.Second}), workload.MaxInFlightBytes / large},
 	} {
 		p := load(c.change, func(sc *plan.Scenario) { sc.Produce[0].Value.Size = c.size })
-		f := newInFlight(workload.NewSchedule(&p.Scenarios[0], workload.Segment{}))
-		for f.tryAcquire() {
-			f.bytes.Add(int64(c.size))
+		f := flow.NewInFlight(workload.NewSchedule(&p.Scenarios[0], workload.Segment{}))
+		for f.TryAcquire() {
+			f.Bytes.Add(int64(c.size))
 		}
-		if got := f.records.Load(); got != c.want {
+		if got := f.Records.Load(); got != c.want {
 			t.Errorf("%s: %d records in flight, want %d", name, got, c.want)
 		}
 	}

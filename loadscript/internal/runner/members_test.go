@@ -157,7 +157,7 @@ func TestRateOfAGroup(t *testing.T) {
 			t.Fatalf("exit code %d: %v, drain %+v", sc.ExitCode, sc.Reasons, sc.Drain)
 		}
 		end := sc.Series[len(sc.Series)-1]
-		slow, elapsed := s.outcome.Consumers[1], s.clocks.Epoch.Now()
+		slow, elapsed := s.Outcome.Consumers[1], s.Clocks.Epoch.Now()
 		const burst = 100 * time.Millisecond
 		if got, most := slow.Delivered, int64(limit*(elapsed+burst).Seconds())+1; got > most || got < limit*10 {
 			t.Errorf("the slow group got %d records, want %d to %d", got, limit*10, most)
@@ -268,7 +268,7 @@ func TestAFaultIsMeasured(t *testing.T) {
 			for b.Injected() == 0 && t.Context().Err() == nil {
 				_ = pace.Sleep(t.Context(), time.Millisecond)
 			}
-			over := s.timeline.Start(report.Event{Kind: "fault", Name: "pause the broker", Target: "broker 0"})
+			over := s.Timeline.Start(report.Event{Kind: "fault", Name: "pause the broker", Target: "broker 0"})
 			_ = pace.Sleep(t.Context(), pause)
 			over("")
 		})

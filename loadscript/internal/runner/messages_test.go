@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
@@ -31,7 +32,7 @@ func TestRetentionIsNoRiskToAFewRecords(t *testing.T) {
 	week := workload.Settings{"retention.ms": fmt.Sprint((7 * 24 * time.Hour).Milliseconds())}
 	for load, want := range map[string]bool{`executor = records(5)`: false, `rate = 1, duration = "8d"`: true} {
 		sc := workload.NewSchedule(&scripted(t, `produce("t"), `+load, plan.Defaults{}).Scenarios[0], workload.Segment{}).Plan
-		if got := mayExpireUnread(sc, &topicState{plan: sc.Produce[0].Topic, settings: week}); got != want {
+		if got := mayExpireUnread(sc, &flow.Topic{Plan: sc.Produce[0].Topic, Settings: week}); got != want {
 			t.Errorf("%s: warns %t", load, got)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -15,8 +16,8 @@ import (
 // meter connects a running scenario to measurement and evaluation. It gives the sampler the clients' state, and passes
 // each sample to the partial results, the monitor, the checkpoints and the live display.
 type meter struct {
-	run        *execution
-	flows      *[]Flow // grows while the scenario is prepared
+	run        *flow.Env
+	flows      *[]flow.Flow // grows while the scenario is prepared
 	violations *violationWatcher
 	sampler    *measure.Sampler
 	monitor    *evaluate.Monitor
@@ -30,23 +31,23 @@ type meter struct {
 }
 
 func newMeter(s *scenario) *meter {
-	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.outcome.Cores, CPUFraction: s.opts.CPUFraction}
+	limits := evaluate.Limits{LagFloor: s.opts.LagFloor, Cores: s.Outcome.Cores, CPUFraction: s.opts.CPUFraction}
 	m := &meter{
-		run: s.execution, flows: &s.flows, violations: newViolationWatcher(s),
-		monitor:    evaluate.NewMonitor(s.schedule, s.timeline, limits),
-		write:      func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.metrics) },
+		run: s.Env, flows: &s.flows, violations: newViolationWatcher(s),
+		monitor:    evaluate.NewMonitor(s.Schedule, s.Timeline, limits),
+		write:      func(sample measure.Sample) { s.partial.Sample(s.position.index, sample, s.Metrics) },
 		show:       s.show,
 		checkpoint: s.checkpoint,
 	}
-	m.sampler = measure.NewSampler(s.metrics, s.clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
+	m.sampler = measure.NewSampler(s.Metrics, s.Clocks, m, s.opts.BrokerPIDs, s.opts.BrokerHTTP)
 	m.complete = func(sample *measure.Sample) {
 		s.checkDisk(&sample.Second)
 		s.updateLeaders()
-		for _, o := range inRole[Observer](s.flows) {
+		for _, o := range flow.InRole[flow.Observer](s.flows) {
 			o.Sample(&sample.Second)
 		}
-		s.metrics.SamplePartitions(sample.Second)
-		m.monitor.CheckReplies(func(o *evaluate.Outcome) { collectRunning[Observer](s.flows, o) })
+		s.Metrics.SamplePartitions(sample.Second)
+		m.monitor.CheckReplies(func(o *evaluate.Outcome) { collectRunning[flow.Observer](s.flows, o) })
 	}
 	m.phase.Store("running")
 	return m
@@ -55,8 +56,8 @@ func newMeter(s *scenario) *meter {
 // updateLeaders copies the partitions' leaders from the latest metadata to their counters.
 func (s *scenario) updateLeaders() {
 	for p, replicas := range s.incidents.watcher.Partitions() {
-		if t := s.topics[p.Topic]; t != nil && p.Index >= 0 && p.Index < t.partitions && replicas.Leader >= 0 {
-			t.counters[p.Index].Leader = replicas.Leader
+		if t := s.Topics[p.Topic]; t != nil && p.Index >= 0 && p.Index < t.Partitions && replicas.Leader >= 0 {
+			t.Counters[p.Index].Leader = replicas.Leader
 		}
 	}
 }
@@ -65,11 +66,11 @@ func (s *scenario) updateLeaders() {
 func (m *meter) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	for _, p := range inRole[Poller](*m.flows) {
+	for _, p := range flow.InRole[flow.Poller](*m.flows) {
 		wg.Go(func() { p.Poll(ctx) })
 	}
 	// Only a record that is both written and read during the load can reveal a violation.
-	if sc := m.run.plan; len(sc.Consume) > 0 && len(sc.Verify) > 0 && !m.run.schedule.ConsumeOnly() {
+	if sc := m.run.Plan; len(sc.Consume) > 0 && len(sc.Verify) > 0 && !m.run.Schedule.ConsumeOnly() {
 		wg.Go(func() { m.violations.watch(ctx) })
 	}
 
@@ -97,7 +98,7 @@ func (m *meter) emit(sample measure.Sample, final bool) {
 
 // Consumed implements measure.Clients.
 func (m *meter) Consumed(include func(*plan.Consume) bool) (records, bytes, processed int64) {
-	for _, c := range inRole[Consumer](*m.flows) {
+	for _, c := range flow.InRole[flow.Consumer](*m.flows) {
 		r, b, p := c.Consumed(include)
 		records, bytes, processed = records+r, bytes+b, processed+p
 	}
@@ -105,12 +106,12 @@ func (m *meter) Consumed(include func(*plan.Consume) bool) (records, bytes, proc
 }
 
 // InFlight implements measure.Clients.
-func (m *meter) InFlight() int64 { return m.run.inFlight.records.Load() }
+func (m *meter) InFlight() int64 { return m.run.InFlight.Records.Load() }
 
 // Lags implements measure.Clients.
 func (m *meter) Lags() (by map[string]int64, worst int64) {
 	by = map[string]int64{}
-	for _, c := range inRole[Consumer](*m.flows) {
+	for _, c := range flow.InRole[flow.Consumer](*m.flows) {
 		c.Lags(by)
 	}
 	if len(by) == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/proxy"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/wire/client"
@@ -68,11 +69,11 @@ type Options struct {
 	Layout func(subject string) (shape.Layout, error)
 
 	// Decode lets replies(…) read records that have a registered schema. It is nil without a registry.
-	Decode Decode
+	Decode flow.Decode
 	// RestartApplication runs the hook of fault.restart_application. It may be nil.
 	RestartApplication func(group string) error
 	// Verify runs the verify hook after the drain of each scenario that produces. An error fails the check. It may be nil.
-	Verify func(ctx context.Context, scenario string, inputs InputFiles) error
+	Verify func(ctx context.Context, scenario string, inputs flow.InputFiles) error
 
 	endRun func(diskFullError) // set by Run
 }
@@ -110,7 +111,7 @@ func (o *Options) setup(ctx context.Context) setup.Options {
 	return setup.Options{
 		Client: o.client(), RunID: o.RunID, Segment: o.Segment, Dedicated: o.Dedicated, OnlyNewTopics: o.OnlyNewTopics,
 		Grace: o.Grace, Note: o.Note,
-		Interrupted: func() bool { return ctx.Err() != nil }, BrokerDied: func() bool { return died(o.Dead) },
+		Interrupted: func() bool { return ctx.Err() != nil }, BrokerDied: func() bool { return flow.Died(o.Dead) },
 	}
 }
 

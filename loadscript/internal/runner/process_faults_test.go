@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/testenv"
@@ -146,7 +147,7 @@ func TestDiskFull(t *testing.T) {
 	if after == 0 {
 		t.Error("nothing was acknowledged after space was freed")
 	}
-	if now := c.Nodes()[0].PID; now != pid || c.Exit() != "" || died(c.Dead()) {
+	if now := c.Nodes()[0].PID; now != pid || c.Exit() != "" || flow.Died(c.Dead()) {
 		t.Errorf("process %d instead of %d; %s", now, pid, c.Exit())
 	}
 }

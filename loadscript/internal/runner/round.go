@@ -21,14 +21,14 @@ type round []*scenario
 func (r round) run(ctx context.Context) ([]report.Scenario, error) {
 	results := make([]report.Scenario, len(r))
 	for i, s := range r {
-		results[i] = evaluate.Describe(s.schedule, nil)
+		results[i] = evaluate.Describe(s.Schedule, nil)
 		defer s.close()
 	}
 	for i, s := range r {
 		if ready, err := s.ready(ctx, &results[i]); !ready {
 			for j := range r {
 				if j != i && results[j].Error == "" {
-					results[j].Error = fmt.Sprintf("concurrent scenario %q was not ready", s.plan.Name)
+					results[j].Error = fmt.Sprintf("concurrent scenario %q was not ready", s.Plan.Name)
 					results[j].ExitCode = max(results[i].ExitCode, int(plan.ExitPass))
 				}
 			}
@@ -59,13 +59,13 @@ func scenarioError(s *scenario, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("scenario %q: %w", s.plan.Name, err)
+	return fmt.Errorf("scenario %q: %w", s.Plan.Name, err)
 }
 
 // finish tells the sink that the scenarios have ended. Until then it may display their final state.
 func (r round) finish() {
 	for _, s := range r {
-		s.timeline.Finish()
+		s.Timeline.Finish()
 	}
 }
 
@@ -75,15 +75,15 @@ func (r round) awaitSegments(ctx context.Context, results []report.Scenario) err
 	if !s.opts.Segment.Distributed() {
 		return nil
 	}
-	start, err := s.fixtures.Barrier(s.plan).AwaitStart(ctx, func(ready int) {
+	start, err := s.Fixtures.Barrier(s.Plan).AwaitStart(ctx, func(ready int) {
 		snap := s.snapshot("waiting for the other segments")
 		snap.Detail = fmt.Sprintf("%d of %d are ready", ready, s.opts.Segment.Of)
 		s.opts.Progress(snap)
 	})
 	for i, s := range r {
-		s.clocks.Agreed = start
+		s.Clocks.Agreed = start
 		// records from other segments may arrive before the local clock starts
-		s.clocks.ZeroNs.Store(start.Add(s.plan.Start).UnixNano())
+		s.Clocks.ZeroNs.Store(start.Add(s.Plan.Start).UnixNano())
 		if err != nil {
 			results[i].Error, results[i].ExitCode = err.Error(), int(plan.ExitUnreachable)
 		}
@@ -93,12 +93,12 @@ func (r round) awaitSegments(ctx context.Context, results []report.Scenario) err
 
 // awaitStart sleeps until the agreed start. A segment that is late records a finding, which invalidates the run.
 func (s *scenario) awaitStart(ctx context.Context) {
-	begin := s.clocks.Agreed.Add(s.plan.Start)
+	begin := s.Clocks.Agreed.Add(s.Plan.Start)
 	late := time.Since(begin)
 	f := report.Finding{Name: "ready when the load began", Required: "in time", Measured: "in time", Pass: late <= 0}
 	if late > 0 {
 		f.Measured = fmt.Sprintf("%s late", late.Round(time.Millisecond))
 	}
-	s.outcome.Findings = append(s.outcome.Findings, f)
+	s.Outcome.Findings = append(s.Outcome.Findings, f)
 	_ = pace.Sleep(ctx, -late)
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/distributed"
+	"github.com/streambus/streambus/loadscript/internal/flow"
+	"github.com/streambus/streambus/loadscript/internal/flow/kinds"
+	"github.com/streambus/streambus/loadscript/internal/flow/preflight"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -21,13 +24,13 @@ import (
 
 // scenario drives one scenario of a plan.
 type scenario struct {
-	*execution
+	*flow.Env
 	opts     Options
 	position position
 
-	flows     []Flow // one of each kind; empty until the scenario is prepared
+	flows     []flow.Flow // one of each kind; empty until the scenario is prepared
 	incidents incidents
-	malformed malformedFlows
+	malformed preflight.MalformedFlows
 
 	meter   *meter
 	partial *distributed.Writer
@@ -46,21 +49,21 @@ func newScenario(p *plan.Plan, index int, conn *kgo.Client, admin *kadm.Client, 
 		setLastStage(c, workload.OpenEnded)
 	}
 	s := &scenario{
-		execution: &execution{
-			plan: c.Plan, schedule: c, admin: admin, conn: conn, fixtures: fx,
-			topics: map[string]*topicState{}, Groups: map[string]memberGroup{}, outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
-			runID: opts.RunID + uint64(index)*2, probeID: opts.RunID + uint64(index)*2 + 1,
-			clocks: clocks, links: &links{plan: c.Plan, client: opts.client()}, inFlight: newInFlight(c), metrics: measure.NewMetrics(c),
-			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
+		Env: &flow.Env{
+			Plan: c.Plan, Schedule: c, Admin: admin, Conn: conn, Fixtures: fx,
+			Topics: map[string]*flow.Topic{}, Groups: map[string]flow.Group{}, Outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
+			RunID: opts.RunID + uint64(index)*2, ProbeID: opts.RunID + uint64(index)*2 + 1,
+			Clocks: clocks, Links: &flow.Links{Plan: c.Plan, Client: opts.client()}, InFlight: flow.NewInFlight(c), Metrics: measure.NewMetrics(c),
+			Timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
 		},
 		opts: opts, position: position{index: index, count: len(p.Scenarios)}, partial: partial,
 	}
-	s.execution.opts = flowOptions{
+	s.Env.Opts = flow.Options{
 		Segment: opts.Segment, Dead: opts.Dead, Grace: opts.Grace, LateLimit: opts.LateLimit, Virtual: opts.Virtual,
 		Decode: opts.Decode, Note: opts.Note, Drill: opts.drill(), Show: s.show,
 	}
 	s.meter = newMeter(s)
-	s.sampler = s.meter.sampler
+	s.Sampler = s.meter.sampler
 	return s
 }
 
@@ -86,7 +89,7 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	if s.opts.Segment.Distributed() {
 		s.awaitStart(ctx)
 	} else {
-		_ = pace.Sleep(ctx, s.plan.Start) // runLoad notices a cancellation
+		_ = pace.Sleep(ctx, s.Plan.Start) // runLoad notices a cancellation
 	}
 
 	result.Started, result.Ran = time.Now(), true
@@ -100,22 +103,22 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 	s.runVerifyHook(ctx)
 	s.noteChangedTopics()
 	s.checkGenerators()
-	s.outcome.VerifyErr = err
+	s.Outcome.VerifyErr = err
 
-	evaluator := s.collect(ctx, Verified)
-	s.outcome.Notes = append(s.outcome.Notes, evaluate.ModelNotes(s.schedule)...)
-	final := evaluate.Describe(s.schedule, s.outcome.Topics) // the stages may have changed
+	evaluator := s.collect(ctx, flow.Verified)
+	s.Outcome.Notes = append(s.Outcome.Notes, evaluate.ModelNotes(s.Schedule)...)
+	final := evaluate.Describe(s.Schedule, s.Outcome.Topics) // the stages may have changed
 	result.Config, result.Stages, result.WarmupNs = final.Config, final.Stages, final.WarmupNs
 	if s.opts.Segment.Distributed() {
 		if err != nil {
-			s.outcome.Findings = append(s.outcome.Findings,
+			s.Outcome.Findings = append(s.Outcome.Findings,
 				report.Finding{Name: "records read back", Required: "all of this segment's partitions", Measured: err.Error()})
 		}
 		evaluator.Flush()
 		s.writePartial(result.Started)
 	}
 	evaluator.Evaluate(result)
-	if died(s.opts.Dead) {
+	if flow.Died(s.opts.Dead) {
 		return nil // runAll reports it
 	}
 	return err
@@ -144,8 +147,8 @@ func (s *scenario) idleContext(parent context.Context, phase string, limit time.
 
 func (s *scenario) open(ctx *setup.IdleContext) error {
 	// A kind may refuse the cluster, which is still unchanged at this point.
-	for _, kind := range allKinds {
-		f, err := kind(ctx, s.execution)
+	for _, kind := range kinds.All {
+		f, err := kind(ctx, s.Env)
 		if err != nil {
 			return err
 		}
@@ -155,14 +158,14 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 	if err := s.openTopics(ctx); err != nil {
 		return err
 	}
-	s.outcome.Notes = append(s.outcome.Notes, s.fixtures.Claim(ctx, s.plan)...)
-	notes, err := s.links.open()
-	s.outcome.Notes = append(s.outcome.Notes, notes...)
+	s.Outcome.Notes = append(s.Outcome.Notes, s.Fixtures.Claim(ctx, s.Plan)...)
+	notes, err := s.Links.Open()
+	s.Outcome.Notes = append(s.Outcome.Notes, notes...)
 	if err != nil {
 		return err
 	}
-	if s.opts.Control != nil && s.plan.Injects(plan.OnFailpoint) {
-		s.outcome.Notes = append(s.outcome.Notes,
+	if s.opts.Control != nil && s.Plan.Injects(plan.OnFailpoint) {
+		s.Outcome.Notes = append(s.Outcome.Notes,
 			"the broker ran with disk and clock failpoints from the start, because this scenario's faults need them")
 	}
 	s.checkRepeatedIDs()
@@ -189,23 +192,23 @@ func (s *scenario) open(ctx *setup.IdleContext) error {
 
 // openTopics provisions the scenario's topics and opens a ledger for each.
 func (s *scenario) openTopics(ctx *setup.IdleContext) error {
-	list, notes, err := s.fixtures.Topics(ctx, s.plan)
+	list, notes, err := s.Fixtures.Topics(ctx, s.Plan)
 	if err != nil {
 		return err
 	}
-	s.outcome.Notes = append(s.outcome.Notes, notes...)
+	s.Outcome.Notes = append(s.Outcome.Notes, notes...)
 	for _, t := range list {
 		name := t.Plan.Name
-		s.topics[name] = &topicState{
-			plan: t.Plan, partitions: t.Partitions, replication: t.Replication, created: t.Created, settings: t.Settings,
-			begin: t.EndOffsets, stalls: make([]measure.StallTracker, t.Partitions), ends: newLogEnds(t.Partitions),
-			counters: s.metrics.AddTopic(name, t.Partitions),
-			ledger: ledger.NewTopic(name, t.Partitions, s.runID, ledger.Options{
-				Exclusive: t.Created, ProbeID: s.probeID, Compacted: t.Settings.Compacts(),
-				Shared: s.opts.Segment.Distributed(), Processed: s.plan.Processed(name),
+		s.Topics[name] = &flow.Topic{
+			Plan: t.Plan, Partitions: t.Partitions, Replication: t.Replication, Created: t.Created, Settings: t.Settings,
+			Begin: t.EndOffsets, Stalls: make([]measure.StallTracker, t.Partitions), Ends: flow.NewLogEnds(t.Partitions),
+			Counters: s.Metrics.AddTopic(name, t.Partitions),
+			Ledger: ledger.NewTopic(name, t.Partitions, s.RunID, ledger.Options{
+				Exclusive: t.Created, ProbeID: s.ProbeID, Compacted: t.Settings.Compacts(),
+				Shared: s.opts.Segment.Distributed(), Processed: s.Plan.Processed(name),
 			}),
 		}
-		if mayExpireUnread(s.plan, s.topics[name]) {
+		if mayExpireUnread(s.Plan, s.Topics[name]) {
 			s.opts.Note("warning: no consumer reads topic %s, so the run will not pass if retention deletes any of its records; "+
 				"add a consume(…), raise its %s, or set verify = []", name, t.Settings.Retention())
 		}
@@ -219,7 +222,7 @@ func (s *scenario) stopClients(ctx context.Context) {
 		f.Close()
 	}
 	for range 200 { // a closed client calls its promises from another goroutine
-		if s.inFlight.records.Load() == 0 {
+		if s.InFlight.Records.Load() == 0 {
 			return
 		}
 		_ = pace.Sleep(ctx, 5*time.Millisecond)
@@ -229,8 +232,8 @@ func (s *scenario) stopClients(ctx context.Context) {
 // close releases whatever a failed phase left open. It is idempotent.
 func (s *scenario) close() {
 	s.stopClients(context.Background())
-	s.links.close()
-	s.inputs.close()
+	s.Links.Close()
+	s.Inputs.Close()
 	if w := s.incidents.watcher; w != nil {
 		w.Close()
 	}
@@ -241,7 +244,7 @@ func (s *scenario) close() {
 func (s *scenario) verify(ctx context.Context) error {
 	s.meter.phase.Store("verifying")
 	s.show("verifying")
-	limit := max(phaseTimeout(ctx, s.opts, s.plan.Drain), s.opts.Grace)
+	limit := max(phaseTimeout(ctx, s.opts, s.Plan.Drain), s.opts.Grace)
 	work, cancel := s.idleContext(context.WithoutCancel(ctx), "verifying", limit)
 	defer cancel()
 	err := newVerifier(s, work).run(work)
@@ -258,22 +261,22 @@ func roundTime(d time.Duration) time.Duration { return d.Round(10 * time.Millise
 func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	work := context.WithoutCancel(ctx)
 	s.resetObservers(ctx)
-	s.clocks.Start(s.plan.Start)
-	close(s.clocks.Started)
-	if s.plan.Searches() {
+	s.Clocks.Start(s.Plan.Start)
+	close(s.Clocks.Started)
+	if s.Plan.Searches() {
 		s.searchWithIncidents(ctx, result) // a plan with find_max_rate has no faults
 		return nil
 	}
 
 	executor, drain := newExecutor(s), newDrainer(s)
 	s.meter.sampler.Rebase()
-	s.timeline.Begin(s.plan.Name, time.Now())
+	s.Timeline.Begin(s.Plan.Name, time.Now())
 	unwatch := s.watchIncidents(ctx, s.incidentRecorder())
 	defer unwatch()
-	stages, begin := s.plan.Stages, time.Duration(0)
-	if s.plan.Steady != nil {
+	stages, begin := s.Plan.Stages, time.Duration(0)
+	if s.Plan.Steady != nil {
 		stages = stages[1:]
-		begin = executor.warmUp(ctx, s.plan.Stages[:1])
+		begin = executor.warmUp(ctx, s.Plan.Stages[:1])
 	}
 	heal, err := s.injectFaults(ctx)
 	if err != nil {
@@ -282,10 +285,10 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 
 	stop := s.meter.start(work)
 	switch {
-	case s.schedule.Closed():
+	case s.Schedule.Closed():
 		executor.runClosed(ctx, begin)
 		heal()
-		if s.plan.Executor.Records > 0 { // the stage lasts until the last record is acknowledged
+		if s.Plan.Executor.Records > 0 { // the stage lasts until the last record is acknowledged
 			drain.awaitOutcomes(ctx)
 		}
 		stop()
@@ -294,7 +297,7 @@ func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
 	case s.opts.Operation != nil: // the scenario has no faults
 		end := s.runHeld(ctx, executor, stages, begin)
 		stop()
-		setLastStage(s.schedule, end-(s.plan.Duration()-workload.OpenEnded))
+		setLastStage(s.Schedule, end-(s.Plan.Duration()-workload.OpenEnded))
 		s.meter.monitor.EndAt(end)
 		stop = s.meter.start(work)
 	default:

@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/ledger/reply"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/measure/groupwatch"
@@ -26,18 +27,18 @@ type search struct {
 	schedule   *workload.Schedule
 	opts       Options
 	clocks     *measure.Clocks
-	topics     map[string]*topicState
-	inFlight   *inFlight
+	topics     map[string]*flow.Topic
+	inFlight   *flow.InFlight
 	meter      *meter
 	timeline   *measure.Timeline
 	outcome    *evaluate.Outcome
 	executor   *executor
 	drain      *drainer
-	collect    func(context.Context, Moment) *evaluate.Evaluator
+	collect    func(context.Context, flow.Moment) *evaluate.Evaluator
 	metrics    *measure.Metrics
 	firstEvent int // index of the current trial's first event
 
-	flows            []Flow
+	flows            []flow.Flow
 	resetObservers   func(context.Context)
 	awaitApplication func(context.Context) (wait func())
 }
@@ -45,9 +46,9 @@ type search struct {
 // newSearch requires that the scenario's clients are open.
 func newSearch(s *scenario) *search {
 	return &search{
-		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight,
-		meter: s.meter, timeline: s.timeline,
-		metrics: s.metrics, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
+		plan: s.Plan, schedule: s.Schedule, opts: s.opts, clocks: s.Clocks, topics: s.Topics, inFlight: s.InFlight,
+		meter: s.meter, timeline: s.Timeline,
+		metrics: s.Metrics, outcome: s.Outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
 		flows: s.flows, resetObservers: s.resetObservers, awaitApplication: s.awaitApplication,
 	}
 }
@@ -59,7 +60,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
 	}
-	collectRunning[Observer](x.flows, x.outcome) // An interrupt may come before the first trial.
+	collectRunning[flow.Observer](x.flows, x.outcome) // An interrupt may come before the first trial.
 	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
 	var kept measurement
 	passed := map[float64]measurement{} // by rate; further trials can lower the result
@@ -72,7 +73,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		before := changes.Load()
 		probe, throttle, defective := x.try(ctx, rate)
 		m := x.save()
-		if ctx.Err() != nil || died(x.opts.Dead) {
+		if ctx.Err() != nil || flow.Died(x.opts.Dead) {
 			if len(b.Trials) == 0 {
 				kept = m // keep the partial measurement
 			}
@@ -86,7 +87,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		if x.meter.monitor.IsAborted() {
 			break
 		}
-		if x.inFlight.records.Load() > 0 {
+		if x.inFlight.Records.Load() > 0 {
 			x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
 				plan.FormatRate(rate), plan.FormatDuration(x.plan.Drain)))
 			break
@@ -115,7 +116,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	}
 	x.restore(kept)
 	if len(b.Trials) > 0 {
-		for _, o := range inRole[Observer](x.flows) {
+		for _, o := range flow.InRole[flow.Observer](x.flows) {
 			o.Finish(ctx, time.Now())
 		}
 	}
@@ -145,7 +146,7 @@ func (x *search) awaitDrain(ctx context.Context) {
 // awaitIdle lets the application finish what the drain has left. It returns false if the application stalls.
 func (x *search) awaitIdle(ctx context.Context) bool {
 	// An application commits after it has written its output, so the last kind comes first.
-	for _, o := range slices.Backward(inRole[Observer](x.flows)) {
+	for _, o := range slices.Backward(flow.InRole[flow.Observer](x.flows)) {
 		if !o.AwaitIdle(ctx) {
 			return false
 		}
@@ -168,7 +169,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	x.awaitDrain(ctx)
 	stop()
 
-	evaluator := x.collect(ctx, TrialEnded)
+	evaluator := x.collect(ctx, flow.TrialEnded)
 	r := evaluate.Describe(x.schedule, x.outcome.Topics)
 	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
 	evaluator.Totals(&r)
@@ -210,7 +211,7 @@ type measurement struct {
 	stages       []plan.Stage
 	metrics      measure.SavedMetrics
 	observations evaluate.Observations
-	stalls       map[*topicState][]measure.StallTracker
+	stalls       map[*flow.Topic][]measure.StallTracker
 	counts       pace.Counts
 	drain        report.Drain
 	watched      map[string]groupwatch.Result
@@ -222,11 +223,11 @@ type measurement struct {
 func (x *search) save() measurement {
 	out := measurement{
 		stages: x.plan.Stages, metrics: x.metrics.Save(), observations: x.meter.monitor.Observations,
-		stalls: map[*topicState][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
+		stalls: map[*flow.Topic][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
 		first: x.firstEvent, end: x.timeline.Len(), watched: x.outcome.Watched, replies: x.outcome.Replies,
 	}
 	for _, f := range x.topics {
-		out.stalls[f] = f.stalls
+		out.stalls[f] = f.Stalls
 	}
 	return out
 }
@@ -235,7 +236,7 @@ func (x *search) save() measurement {
 func (x *search) reset() {
 	x.metrics.Reset()
 	for _, f := range x.topics {
-		f.stalls = make([]measure.StallTracker, f.partitions)
+		f.Stalls = make([]measure.StallTracker, f.Partitions)
 	}
 	x.outcome.Counts, x.outcome.Drain, x.firstEvent = pace.Counts{}, report.Drain{}, x.timeline.Len()
 	x.meter.phase.Store("running")
@@ -251,7 +252,7 @@ func (x *search) restore(from measurement) {
 	x.metrics.Restore(from.metrics)
 	x.meter.monitor.Restore(from.observations)
 	for f, stalls := range from.stalls {
-		f.stalls = stalls
+		f.Stalls = stalls
 	}
 	x.outcome.Counts, x.outcome.Drain = from.counts, from.drain
 	x.outcome.Watched, x.outcome.Replies = from.watched, from.replies

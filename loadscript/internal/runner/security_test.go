@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/tools/standins"
@@ -131,7 +132,7 @@ func TestCommonName(t *testing.T) {
 	}
 	s.AllowCommonName = true
 	expect(t, secured(t, addrs, s, 0), plan.ExitPass)
-	conn, err := upstream(kclient.Config{Security: s})(t.Context(), "tcp", addrs[0])
+	conn, err := flow.Upstream(kclient.Config{Security: s})(t.Context(), "tcp", addrs[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -211,8 +212,8 @@ func TestEventTime(t *testing.T) {
 		t.Errorf("records by age: %v", ages)
 	}
 	for retention, want := range map[string]bool{"7200000": true, "14400000": false} {
-		topic := topicState{plan: plan.Topic{Name: "t"}, settings: workload.Settings{"retention.ms": retention}}
-		if topic.expires(&p.Scenarios[0], time.Second) != want {
+		topic := flow.Topic{Plan: plan.Topic{Name: "t"}, Settings: workload.Settings{"retention.ms": retention}}
+		if topic.Expires(&p.Scenarios[0], time.Second) != want {
 			t.Errorf("retention.ms=%s: want expiry to be %t", retention, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 )
@@ -57,7 +58,7 @@ func TestAnUnsentStepDoesNotPass(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				var opts Options
 				if c.hook {
-					opts.Verify = func(context.Context, string, InputFiles) error { return nil }
+					opts.Verify = func(context.Context, string, flow.InputFiles) error { return nil }
 				}
 				b := fake(t, kfake.SeedTopics(1, "out"))
 				expectVerdict(t, Run(t.Context(), p, options(b, opts)), c.code, c.says)

@@ -21,6 +21,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -34,7 +35,7 @@ type verifier struct {
 	opts    Options
 	admin   *kadm.Client
 	clocks  *measure.Clocks
-	topics  map[string]*topicState
+	topics  map[string]*flow.Topic
 	outcome *evaluate.Outcome
 	// disrupted is set if brokers may have lost records that consumers had already received.
 	disrupted bool
@@ -45,8 +46,8 @@ type verifier struct {
 }
 
 func newVerifier(s *scenario, idle *setup.IdleContext) *verifier {
-	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics,
-		outcome: s.outcome, idle: idle,
+	return &verifier{plan: s.Plan, opts: s.opts, admin: s.Admin, clocks: s.Clocks, topics: s.Topics,
+		outcome: s.Outcome, idle: idle,
 		disrupted: s.incidents.seen.Load() > 0 || s.opts.drill()}
 }
 
@@ -58,7 +59,7 @@ func (a *verifier) advance(offsets int64) {
 // addBrokers lets the clients that read back bootstrap from any broker, because the given ones may be down by now.
 func (a *verifier) addBrokers(ctx context.Context) {
 	a.reading = a.opts.client()
-	if died(a.opts.Dead) || !a.disrupted && len(a.plan.Faults) == 0 {
+	if flow.Died(a.opts.Dead) || !a.disrupted && len(a.plan.Faults) == 0 {
 		return
 	}
 	meta, _ := a.admin.BrokerMetadata(ctx) // the next request reports an unreachable cluster
@@ -83,7 +84,7 @@ func (a *verifier) run(work context.Context) error {
 			defer func() { <-slots }()
 			f := a.topics[t.Name]
 			if actual := settings[t.Name]; actual != nil { // the settings may have changed during the run
-				f.settings = actual
+				f.Settings = actual
 			}
 			if a.outcome.Verdicts[i], errs[i] = a.topic(work, f); errs[i] != nil {
 				errs[i] = fmt.Errorf("cannot verify topic %s: %w", t.Name, errs[i])
@@ -99,41 +100,41 @@ func (a *verifier) run(work context.Context) error {
 // maxConcurrentVerify limits how many topics are read back concurrently.
 const maxConcurrentVerify = 8
 
-func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, error) {
-	if a.plan.IsDeadLetterTopic(f.plan.Name) {
-		return f.ledger.Verify(nil), a.readDeadLetters(ctx, f)
+func (a *verifier) topic(ctx context.Context, f *flow.Topic) (ledger.Verdict, error) {
+	if a.plan.IsDeadLetterTopic(f.Plan.Name) {
+		return f.Ledger.Verify(nil), a.readDeadLetters(ctx, f)
 	}
 	elapsed := a.clocks.Load.Now()
-	expires := f.expires(a.plan, elapsed)
-	someYoung := f.markYoung(a.plan, elapsed)
+	expires := f.Expires(a.plan, elapsed)
+	someYoung := f.MarkYoung(a.plan, elapsed)
 	err := a.ensureRead(ctx, f, expires && !someYoung)
 	var starts []int64
 	if expires {
 		// on error, no record counts as expired, which is the strict choice
-		starts, _ = kclient.StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+		starts, _ = kclient.StartOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
 		for p := range starts {
-			starts[p] += f.base.Load()
+			starts[p] += f.Base.Load()
 		}
 	}
-	f.logStart = starts
-	v := f.ledger.Verify(starts)
+	f.LogStart = starts
+	v := f.Ledger.Verify(starts)
 	if expires {
-		v.KeepLosses(&f.skipped)
+		v.KeepLosses(&f.Skipped)
 	}
 	return v, err
 }
 
 // ensureRead finds a consumer that read the whole topic, or else reads the topic back. expires reports whether
 // retention may have deleted the records of every flow.
-func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) error {
-	if died(a.opts.Dead) {
+func (a *verifier) ensureRead(ctx context.Context, f *flow.Topic, expires bool) error {
+	if flow.Died(a.opts.Dead) {
 		return fmt.Errorf("%w: the broker has exited", kclient.ErrUnreachable)
 	}
-	ends, err := kclient.EndOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+	ends, err := kclient.EndOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
 	if err != nil && !a.opts.Segment.Distributed() && a.deleted(ctx, f) {
-		f.deleted = true
-		reader := f.ledger.LogReader("reading back", a.transactional(f)) // a deleted topic has nothing left to read
-		for p := range f.partitions {
+		f.Deleted = true
+		reader := f.Ledger.LogReader("reading back", a.transactional(f)) // a deleted topic has nothing left to read
+		for p := range f.Partitions {
 			reader.Complete(p)
 		}
 		return nil
@@ -149,10 +150,10 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 	}
 	complete := false
 	// After damage to the brokers' files, what consumers received says nothing about what the cluster still has.
-	mustReadBack := f.ledger.Diverged() || a.plan.Injects(plan.OnData) || (a.disrupted && written(a.plan, f.plan.Name))
+	mustReadBack := f.Ledger.Diverged() || a.plan.Injects(plan.OnData) || (a.disrupted && written(a.plan, f.Plan.Name))
 	for p, end := range ends {
 		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
-		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))
+		mustReadBack = mustReadBack || f.Base.Load()+end < f.Ledger.End(int32(p))
 	}
 	for _, r := range f.Readers {
 		if mustReadBack || r.Ledger == nil {
@@ -161,7 +162,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 		all := r.Ledger.Behind() == 0
 		for p, end := range ends {
 			// A consumer that read nothing because nothing was written to an existing topic is also at the end.
-			if base := f.base.Load(); r.Ledger.Position(int32(p)) >= base+end || base == 0 && end == f.begin[p] {
+			if base := f.Base.Load(); r.Ledger.Position(int32(p)) >= base+end || base == 0 && end == f.Begin[p] {
 				r.Ledger.Complete(int32(p))
 			} else {
 				all = false
@@ -173,16 +174,16 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 	if len(a.plan.Verify) == 0 {
 		return nil // the script verifies no invariant, so skip the cost of reading back
 	}
-	if !expires && f.base.Load() == 0 { // a record that was delivered and then deleted still counts as lost
-		starts, err := kclient.StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+	if !expires && f.Base.Load() == 0 { // a record that was delivered and then deleted still counts as lost
+		starts, err := kclient.StartOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
 		if err != nil {
 			return a.opts.client().Explain(a.plan.Drain, err)
 		}
 		for p, start := range starts {
-			mustReadBack = mustReadBack || start > f.begin[p]
+			mustReadBack = mustReadBack || start > f.Begin[p]
 		}
 	}
-	if !mustReadBack && (complete || !written(a.plan, f.plan.Name) && len(f.Readers) > 0) {
+	if !mustReadBack && (complete || !written(a.plan, f.Plan.Name) && len(f.Readers) > 0) {
 		return nil
 	}
 	return a.readBack(ctx, f, ends)
@@ -190,10 +191,10 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 
 // deleted reports whether the topic no longer exists. A broker that has just restarted may have stale metadata, so
 // several consecutive responses must agree.
-func (a *verifier) deleted(ctx context.Context, f *topicState) bool {
+func (a *verifier) deleted(ctx context.Context, f *flow.Topic) bool {
 	for range deletedChecks {
-		details, err := a.admin.ListTopics(ctx, f.plan.Name)
-		if d, ok := details[f.plan.Name]; err != nil || ok && !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
+		details, err := a.admin.ListTopics(ctx, f.Plan.Name)
+		if d, ok := details[f.Plan.Name]; err != nil || ok && !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 			return false
 		}
 		if pace.Sleep(ctx, kclient.MaxBackoff/2) != nil {
@@ -213,38 +214,38 @@ func written(sc *plan.Scenario, topic string) bool {
 
 // mayExpireUnread reports whether retention may delete records of a topic that only the final read-back would verify.
 // Reading them during the run instead would add a consumer's load to the measurement.
-func mayExpireUnread(sc *plan.Scenario, f *topicState) bool {
+func mayExpireUnread(sc *plan.Scenario, f *flow.Topic) bool {
 	length := sc.Duration()
 	if length >= workload.OpenEnded {
 		length = 0 // The length is unknown, so only a limit on the size is a reason to warn.
 	}
-	return len(sc.Verify) > 0 && written(sc, f.plan.Name) && f.expires(sc, length) &&
-		!slices.ContainsFunc(sc.Consume, func(c plan.Consume) bool { return c.Topic.Name == f.plan.Name })
+	return len(sc.Verify) > 0 && written(sc, f.Plan.Name) && f.Expires(sc, length) &&
+		!slices.ContainsFunc(sc.Consume, func(c plan.Consume) bool { return c.Topic.Name == f.Plan.Name })
 }
 
 // transactional reports whether the scenario writes to the topic in transactions.
-func (a *verifier) transactional(f *topicState) bool {
+func (a *verifier) transactional(f *flow.Topic) bool {
 	for _, p := range a.plan.Produce {
-		if p.Transaction != nil && p.Topic.Name == f.plan.Name {
+		if p.Transaction != nil && p.Topic.Name == f.Plan.Name {
 			return true
 		}
 	}
-	return a.plan.Processed(f.plan.Name)
+	return a.plan.Processed(f.Plan.Name)
 }
 
 // readBack reads a topic with a new client, from where the scenario began to the current end offsets.
-func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) error {
+func (a *verifier) readBack(ctx context.Context, f *flow.Topic, ends []int64) error {
 	var reader *ledger.Reader
 	isolation := kgo.ReadUncommitted()
 	if a.transactional(f) {
 		isolation = kgo.ReadCommitted()
 	}
-	reader = f.ledger.LogReader("reading back", a.transactional(f))
-	starts, err := kclient.StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+	reader = f.Ledger.LogReader("reading back", a.transactional(f))
+	starts, err := kclient.StartOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
 	if err != nil {
 		return fmt.Errorf("%w: %w", kclient.ErrUnreachable, err)
 	}
-	base := f.base.Load()
+	base := f.Base.Load()
 	next, position := unread(f, reader, starts, ends, a.opts.Segment)
 	left := len(next)
 	if left == 0 {
@@ -254,7 +255,7 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 		a.offsets.Add(ends[p] - position[p])
 	}
 	client, err := kgo.NewClient(append(a.reading.Opts("verify"),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.plan.Name: next}),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.Plan.Name: next}),
 		kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.FetchMaxBytes(8<<20), // the default of 50 MiB per broker would dominate the run's memory
 		kgo.KeepRetryableFetchErrors(),
@@ -276,13 +277,13 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 		stuck := false
 		fetches.EachError(func(_ string, p int32, err error) {
 			last = err
-			if p < 0 || p >= f.partitions {
+			if p < 0 || p >= f.Partitions {
 				return
 			}
-			if isStorageError(err) && failingSince[p].IsZero() {
+			if flow.IsStorageError(err) && failingSince[p].IsZero() {
 				failingSince[p] = time.Now()
 			}
-			if isCorruptBatch(err) || isStorageError(err) && time.Since(failingSince[p]) > storageErrorTimeout {
+			if flow.IsCorruptBatch(err) || flow.IsStorageError(err) && time.Since(failingSince[p]) > storageErrorTimeout {
 				reader.Unreadable(p, err.Error())
 				stuck = true
 			}
@@ -295,7 +296,7 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 			if r.Attrs.IsControl() {
 				reader.Skip(r.Partition, r.Offset+base)
 			} else {
-				read(reader, r, base)
+				flow.Read(reader, r, base)
 			}
 			if p := r.Partition; position[p] < ends[p] && r.Offset+1 >= ends[p] {
 				reader.Complete(p)
@@ -321,16 +322,16 @@ const storageErrorTimeout = 3 * time.Second
 
 // unread returns the offsets at which to start reading the partitions that hold unread records, and the position of
 // every partition. It marks the segment's other partitions as complete.
-func unread(f *topicState, reader *ledger.Reader, starts, ends []int64,
+func unread(f *flow.Topic, reader *ledger.Reader, starts, ends []int64,
 	segment workload.Segment) (next map[int32]kgo.Offset, position []int64) {
-	next, position = map[int32]kgo.Offset{}, make([]int64, f.partitions)
-	for p := range f.partitions {
+	next, position = map[int32]kgo.Offset{}, make([]int64, f.Partitions)
+	for p := range f.Partitions {
 		position[p] = starts[p]
 		if !segment.Owns(int(p)) {
 			continue
 		}
-		if f.base.Load() == 0 {
-			position[p] = max(starts[p], f.begin[p])
+		if f.Base.Load() == 0 {
+			position[p] = max(starts[p], f.Begin[p])
 		}
 		if position[p] >= ends[p] {
 			reader.Complete(p)
@@ -342,16 +343,16 @@ func unread(f *topicState, reader *ledger.Reader, starts, ends []int64,
 }
 
 // readDeadLetters passes the dead letters that the run added to a topic to their share groups.
-func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
-	ends, err := kclient.EndOffsets(ctx, a.admin, t.plan.Name, t.partitions)
+func (a *verifier) readDeadLetters(ctx context.Context, t *flow.Topic) error {
+	ends, err := kclient.EndOffsets(ctx, a.admin, t.Plan.Name, t.Partitions)
 	if err != nil {
 		return a.opts.client().Explain(a.plan.Drain, err)
 	}
 	unread := map[int32]kgo.Offset{}
 	for p, end := range ends {
-		if end > t.begin[p] {
-			unread[int32(p)] = kgo.NewOffset().At(t.begin[p])
-			a.offsets.Add(end - t.begin[p])
+		if end > t.Begin[p] {
+			unread[int32(p)] = kgo.NewOffset().At(t.Begin[p])
+			a.offsets.Add(end - t.Begin[p])
 		}
 	}
 	left := len(unread)
@@ -359,7 +360,7 @@ func (a *verifier) readDeadLetters(ctx context.Context, t *topicState) error {
 		return nil
 	}
 	client, err := kgo.NewClient(append(a.reading.Opts("verify"), kgo.KeepControlRecords(),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.plan.Name: unread}), kgo.FetchMaxWait(100*time.Millisecond))...)
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.Plan.Name: unread}), kgo.FetchMaxWait(100*time.Millisecond))...)
 	if err != nil {
 		return err
 	}

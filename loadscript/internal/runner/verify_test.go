@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
@@ -72,7 +73,7 @@ func TestRetentionUnderClockSkew(t *testing.T) {
 	week := workload.Settings{"retention.ms": "604800000", "cleanup.policy": "delete", "retention.bytes": "-1"}
 	for skew, want := range map[time.Duration]bool{0: false, time.Hour: false, 8 * 24 * time.Hour: true, -8 * 24 * time.Hour: true} {
 		faults := []plan.Fault{{Kind: "kill"}, {Kind: "random", Choices: []plan.Fault{{Kind: "clock_skew", Skew: skew}}}}
-		if got := week.Expires(time.Minute + maxClockSkew(faults)); got != want {
+		if got := week.Expires(time.Minute + flow.MaxClockSkew(faults)); got != want {
 			t.Errorf("a clock that is %s ahead: retention may remove records: %t, want %t", skew, got, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -15,9 +16,9 @@ import (
 
 // violationWatcher checks the ledgers while the load runs, and announces violations as it finds them (D11).
 type violationWatcher struct {
-	run    *execution
-	topics map[string]*topicState
-	flows  *[]Flow // grows while the scenario is prepared
+	run    *flow.Env
+	topics map[string]*flow.Topic
+	flows  *[]flow.Flow // grows while the scenario is prepared
 
 	suspected map[string]int64 // by topic: the records that the previous check found skipped
 	announced map[string]int64 // by invariant: the count at its last announcement
@@ -33,7 +34,7 @@ const (
 )
 
 func newViolationWatcher(s *scenario) *violationWatcher {
-	return &violationWatcher{run: s.execution, topics: s.topics, flows: &s.flows,
+	return &violationWatcher{run: s.Env, topics: s.Topics, flows: &s.flows,
 		suspected: map[string]int64{}, announced: map[string]int64{}}
 }
 
@@ -42,12 +43,12 @@ func (w *violationWatcher) watch(ctx context.Context) {
 	for pause := violationInterval; pace.Sleep(ctx, pause) == nil; {
 		begun := time.Now()
 		var verdicts []ledger.Verdict
-		for _, t := range w.run.plan.Topics() {
+		for _, t := range w.run.Plan.Topics() {
 			verdicts = append(verdicts, w.check(ctx, w.topics[t.Name]))
 		}
 		var soFar evaluate.Outcome
-		collectRunning[Consumer](*w.flows, &soFar)
-		for _, v := range evaluate.Violations(w.run.plan, verdicts, soFar.ShareGroups) {
+		collectRunning[flow.Consumer](*w.flows, &soFar)
+		for _, v := range evaluate.Violations(w.run.Plan, verdicts, soFar.ShareGroups) {
 			w.record(v)
 		}
 		pause = min(max(violationInterval, violationBudget*time.Since(begun)), time.Minute)
@@ -56,42 +57,42 @@ func (w *violationWatcher) watch(ctx context.Context) {
 
 // check returns a topic's violations. It counts a skipped record as lost only if two consecutive checks agree and
 // retention cannot explain it.
-func (w *violationWatcher) check(ctx context.Context, f *topicState) ledger.Verdict {
-	v := f.ledger.Violations(nil)
-	elapsed := w.run.clocks.Load.Now()
-	expires := f.expires(w.run.plan, elapsed)
+func (w *violationWatcher) check(ctx context.Context, f *flow.Topic) ledger.Verdict {
+	v := f.Ledger.Violations(nil)
+	elapsed := w.run.Clocks.Load.Now()
+	expires := f.Expires(w.run.Plan, elapsed)
 	switch {
-	case w.run.opts.Segment.Distributed(): // another segment may have read them
+	case w.run.Opts.Segment.Distributed(): // another segment may have read them
 		v.Lost = 0
 	case v.Lost > 0 && expires:
 		v.Lost = 0
-		f.markYoung(w.run.plan, elapsed)
+		f.MarkYoung(w.run.Plan, elapsed)
 		// Retention may advance during the check, so the start offsets count only if they are the same afterwards.
 		if starts := w.logStart(ctx, f); starts != nil {
-			if retained := f.ledger.Violations(starts); retained.Lost == 0 || slices.Equal(starts, w.logStart(ctx, f)) {
+			if retained := f.Ledger.Violations(starts); retained.Lost == 0 || slices.Equal(starts, w.logStart(ctx, f)) {
 				v = retained
 			}
 		}
 	}
-	name := f.plan.Name
+	name := f.Plan.Name
 	v.Lost, w.suspected[name] = min(v.Lost, w.suspected[name]), v.Lost
-	if v.Lost > f.skipped.Lost {
-		f.skipped = v
+	if v.Lost > f.Skipped.Lost {
+		f.Skipped = v
 	}
-	v.KeepLosses(&f.skipped)
+	v.KeepLosses(&f.Skipped)
 	return v
 }
 
 // logStart returns the topic's start offsets in the ledger's offset space, or nil if the cluster does not tell in time.
-func (w *violationWatcher) logStart(ctx context.Context, f *topicState) []int64 {
+func (w *violationWatcher) logStart(ctx context.Context, f *flow.Topic) []int64 {
 	ctx, cancel := context.WithTimeout(ctx, violationInterval)
 	defer cancel()
-	starts, err := kclient.StartOffsets(ctx, w.run.admin, f.plan.Name, f.partitions)
+	starts, err := kclient.StartOffsets(ctx, w.run.Admin, f.Plan.Name, f.Partitions)
 	if err != nil {
 		return nil
 	}
 	for p := range starts {
-		starts[p] += f.base.Load()
+		starts[p] += f.Base.Load()
 	}
 	return starts
 }
@@ -113,8 +114,8 @@ func (w *violationWatcher) record(v report.Invariant) {
 	if len(v.Examples) > 0 {
 		detail += "; for example " + v.Examples[0]
 	}
-	w.run.timeline.Start(report.Event{Kind: "violation", Name: v.Name, Detail: detail})
-	w.run.opts.Note("%s: invariant violated: %s: %s", w.run.plan.Name, v.Name, detail)
+	w.run.Timeline.Start(report.Event{Kind: "violation", Name: v.Name, Detail: detail})
+	w.run.Opts.Note("%s: invariant violated: %s: %s", w.run.Plan.Name, v.Name, detail)
 }
 
 // violations returns the violated invariants, and the sum of their counts.

@@ -13,6 +13,8 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster/mock"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/flow"
+	"github.com/streambus/streambus/loadscript/internal/flow/watch"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
@@ -95,13 +97,13 @@ func TestShareGroupOfAnApplication(t *testing.T) {
 			t.Fatal(err)
 		}
 		sc := load(func(sc *plan.Scenario) { sc.Watch = []plan.Watch{{Group: "billing"}} }).Scenarios[0]
-		watch, err := newWatchFlows(t.Context(), &execution{plan: &sc, admin: admin, conn: client})
+		watch, err := watch.New(t.Context(), &flow.Env{Plan: &sc, Admin: admin, Conn: client})
 		if err != nil {
 			t.Fatal(err)
 		}
-		watch.(Observer).Reset(t.Context())
+		watch.(flow.Observer).Reset(t.Context())
 		var got evaluate.Outcome
-		watch.Collect(&got, Running)
+		watch.Collect(&got, flow.Running)
 		if topics := got.Watched["billing"].Topics; !slices.Equal(topics, []string{"orders"}) {
 			t.Errorf("the group has offsets in %q, want orders", topics)
 		}
