@@ -113,6 +113,21 @@ func (c *Core) mayHold(broker int32) bool {
 // MayHold reports whether this replica's unflushed records may count towards a commit.
 func (c *Core) MayHold() bool { return c.hasRole && !c.failed && c.mayHold(c.role.Self) }
 
+// HeldEnd returns how far commits may have relied on this replica's memory, or 0 if its disk has failed.
+func (c *Core) HeldEnd() batch.Offset {
+	if c.failed {
+		return 0
+	}
+	return c.held
+}
+
+// HeldEnd calls Core.HeldEnd.
+func (p *Partition) HeldEnd() batch.Offset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.core.HeldEnd()
+}
+
 const (
 	// minCopies is the fewest disks that have a record of a larger ISR, whatever the min ISR.
 	minCopies = 2

@@ -124,7 +124,7 @@ func logState(p *partition.Partition) reconcile.LogState {
 	log := p.Log()
 	erased, _ := log.Erased()
 	return reconcile.LogState{Open: true, Corrupt: len(log.Corruptions()) > 0, Start: log.StartOffset(), End: log.EndOffset(),
-		Suspect: log.Suspect(), LostHeld: log.LostHeld(), Diverged: log.Diverged(), Erased: erased}
+		Held: p.HeldEnd(), Suspect: log.Suspect(), LostHeld: log.LostHeld(), Diverged: log.Diverged(), Erased: erased}
 }
 
 func (r *localReplica) PrepareToLead() error {

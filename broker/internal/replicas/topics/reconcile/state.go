@@ -13,9 +13,10 @@ type LogState struct {
 	Corrupt bool // it has corrupt records, or does not open for that reason
 
 	Start, End batch.Offset
-	Suspect    bool // see engine.Log.Suspect
-	LostHeld   bool // see engine.Log.LostHeld
-	Diverged   bool // see engine.Engine.MarkDiverged
+	Held       batch.Offset // see partition.Core.HeldEnd
+	Suspect    bool         // see engine.Log.Suspect
+	LostHeld   bool         // see engine.Log.LostHeld
+	Diverged   bool         // see engine.Engine.MarkDiverged
 	Erased     engine.Erased
 	Compact    bool // its topic's cleanup.policy includes compact
 }
@@ -60,7 +61,12 @@ func (l LogState) State() State {
 
 // Describe returns an open replica's report for an election. high is its high watermark.
 func Describe(role *partition.Role, log partition.History, high batch.Offset, l LogState) decisions.Log {
+	// The records that the replica holds may be committed, so a log that lacks them must not seem longer. Other unflushed
+	// records do not count, because the replica could lose them without knowing it.
 	at := role.Position(log)
+	if held := min(l.Held, log.EndOffset()); held > at.End {
+		at.End, at.LastEpoch = held, log.EpochBefore(held)
+	}
 	l.End = at.End
 	state := l.State()
 	short := state >= Replacing

@@ -34,3 +34,17 @@ func TestDescribeShortLog(t *testing.T) {
 		}
 	}
 }
+
+// flushing is a log that has not flushed its last five records.
+type flushing struct{ logUpTo }
+
+func (l flushing) FlushedEnd() batch.Offset { return l.EndOffset() - 5 }
+
+// An election must not prefer a shorter log to that of a running replica whose disk lags.
+func TestDescribeHeldRecords(t *testing.T) {
+	for held, want := range map[batch.Offset]batch.Offset{0: 5, 8: 8, 12: 10} {
+		if got := Describe(&partition.Role{}, flushing{10}, 5, LogState{Held: held}); got.End != want {
+			t.Errorf("a log that holds records up to %d reports the end %d, want %d", held, got.End, want)
+		}
+	}
+}
