@@ -2,7 +2,6 @@ package decisions
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/engine/batch"
@@ -51,11 +50,16 @@ func (l Log) continues(prefix Log) (continues, known bool) {
 func (e election) confirm(crashed int32) (leader int32, obstacle string) {
 	own := e.logs[crashed]
 	var longer []int32
-	confirmed := false
-	for _, b := range e.reported(minus(e.at.Brokers, append([]int32{crashed}, e.at.Adding...))) {
-		// An empty log may be on a new disk.
+	confirmed, empty := false, 0
+	others := minus(e.at.Brokers, append([]int32{crashed}, e.at.Adding...))
+	for _, b := range e.reported(others) {
 		other := e.logs[b]
-		if other.Short || (other.End == 0 && own.End > 0) {
+		if other.Short {
+			continue
+		}
+		// An empty log may be on a new disk, unless its mark shows that it has been in the ISR.
+		if other.End == 0 && own.End > 0 && !other.LostHeld {
+			empty++
 			continue
 		}
 		continues, known := other.continues(own)
@@ -68,10 +72,10 @@ func (e election) confirm(crashed int32) (leader int32, obstacle string) {
 	switch {
 	case len(longer) > 0:
 		return e.best(longer), ""
-	case confirmed:
+	// If all other logs are empty, as in a new partition, no broker can return with more.
+	case confirmed || empty == len(others):
 		return crashed, ""
 	}
-	others := slices.DeleteFunc(slices.Clone(e.at.Brokers), func(b int32) bool { return b == crashed })
 	return meta.NoBroker, fmt.Sprintf("the replica on broker %d has crashed, and may lack committed records that brokers %v have flushed",
 		crashed, others)
 }
