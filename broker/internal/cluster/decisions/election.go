@@ -142,14 +142,16 @@ func (e election) clean() (leader int32, obstacle string) {
 		}
 		return leader, fmt.Sprintf("none of the eligible replicas %v is available", e.complete)
 	}
-	if len(absent) > 0 && (e.refuted(leader) || alone && e.logs[leader].Suspect) {
-		return meta.NoBroker, fmt.Sprintf("the replica on broker %d may have lost records that brokers %v have", leader, absent)
-	}
-	if alone && e.logs[leader].LostHeld {
+	// A log that continues a crashed replica's may well refute it, so the confirmation comes first.
+	waits := alone && len(absent) > 0 && e.logs[leader].Suspect
+	if alone && e.logs[leader].LostHeld && !waits {
 		leader, obstacle = e.confirm(leader)
 		if leader == meta.NoBroker {
 			return leader, obstacle
 		}
+	}
+	if waits || (len(absent) > 0 && e.refuted(leader)) {
+		return meta.NoBroker, fmt.Sprintf("the replica on broker %d may have lost records that brokers %v have", leader, absent)
 	}
 	eligible := e.logs[leader]
 	if better := e.best(slices.DeleteFunc(e.reported(minus(e.at.Brokers, e.at.Adding)), func(b int32) bool {
