@@ -26,12 +26,15 @@ func (w *world) deleteRecords() {
 	if w.chance(2) {
 		to = r.log.start + batch.Offset(1+w.rng.Int64N(int64(to-r.log.start)))
 	}
-	r.trim(to)
-	deadline := w.now + 5*time.Second
+	deadline, epoch, trimmed := w.now+5*time.Second, r.role.Epoch, false
 	var poll func()
 	poll = func() {
 		switch {
-		case r.removed || !r.role.Leads() || w.now > deadline:
+		case r.removed || !r.role.Leads() || r.role.Epoch != epoch || w.now > deadline:
+		case !trimmed && r.log.flushed >= to: // Partition.Trim waits for the flush.
+			r.trim(to)
+			trimmed = true
+			poll()
 		case r.core.LowWatermark(r.log.start, p.store.Image().EligibleForISR) >= to:
 			w.tracef("broker %d confirms the deletion below offset %d of partition %d", p.n.id, to, at.Index)
 			t := w.oracles[at]

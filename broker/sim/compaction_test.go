@@ -157,7 +157,7 @@ func (r *replica) compact() {
 	}
 	clients := w.clientsOf(l)
 	kept, gone, err := memlog.Compact(w.batches(l), memlog.Round{
-		Cleaned: l.cleaned, End: l.entries[active].base, High: r.HighWatermark(), NowMs: w.now.Milliseconds(),
+		Cleaned: l.cleaned, End: l.entries[active].base, High: r.ceiling(), NowMs: w.now.Milliseconds(),
 		DeleteRetentionMs: deleteRetentionMs, KeepDeletes: true,
 		Removable: func(next batch.Offset) bool { return l.erased.MayRemove(next, r.core.DeletesEnd()) },
 		Expired:   func(id batch.ProducerID) bool { return w.now-clients[id].wrote > producerExpiry },
@@ -212,7 +212,7 @@ func (w *world) established(p decisions.Partition, broker int32) bool {
 // checkRetention checks V49 for a round, given the batches before it.
 func (r *replica) checkRetention(before []entry) {
 	w, l, now := r.p.w, r.log, r.p.w.now.Milliseconds()
-	latest := w.tableOf((&log{entries: before}).read(0, r.HighWatermark(), 1<<30)).latest
+	latest := w.tableOf((&log{entries: before}).read(0, r.ceiling(), 1<<30)).latest
 	goneAt := map[deletion]int64{}
 	maps.Copy(goneAt, l.goneAt)
 	for _, e := range before {
@@ -282,7 +282,7 @@ func (t *oracle) hasCompacted(n *node, l *log) bool {
 		return true
 	}
 	entries := l.read(0, t.high, 1<<30)
-	if l.flushed < t.high || slices.ContainsFunc(entries, func(e entry) bool { return !t.committed(e) }) {
+	if l.end < t.high || slices.ContainsFunc(entries, func(e entry) bool { return !t.committed(e) }) {
 		return false
 	}
 	if l.erased.Compacted > t.high && t.voidHigh > t.high { // it has compacted records of the old quorum's history
@@ -291,7 +291,7 @@ func (t *oracle) hasCompacted(n *node, l *log) bool {
 	if t.tableAt != t.high {
 		t.table, t.tableAt = t.w.tableOf(t.seen), t.high
 	}
-	voidAborts := t.voidHigh > t.high && l.flushed > t.high // that history may have aborted transactions, and compaction removed them
+	voidAborts := t.voidHigh > t.high && l.end > t.high // that history may have aborted transactions, and compaction removed them
 	if got := t.w.tableOf(entries); got.values != t.table.values || (got.open != t.table.open && !voidAborts) {
 		t.failf("V48: below offset %d, partition %d on broker %d has the values %v and open transactions %v, want %v and %v",
 			t.high, t.at.Index, n.id, got.values, got.open, t.table.values, t.table.open)

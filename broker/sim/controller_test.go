@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/cluster/decisions"
@@ -22,7 +23,7 @@ type controllerShell struct {
 	schedule decisions.Schedule
 	exited   map[int32]int64 // the broker epochs of processes that it has seen exit
 
-	decisions    []decision
+	decisions    []metadataWrite
 	deciding     func(error) // the callback of the decision in progress, or nil
 	commands     int         // pending steps that the controller itself started
 	transferring bool
@@ -215,6 +216,7 @@ func (p *process) runElections() {
 		blocked := func(_ string, partition int32, obstacle string) {
 			w.tracef("partition %d stays offline: %s", partition, obstacle)
 			w.cover(electionWaits, true)
+			w.cover(crashedWaits, strings.Contains(obstacle, "has crashed"))
 		}
 		p.decide(decision{func(i *meta.Image) ([]meta.Change, error) {
 			r := w.surveyed(s)
@@ -234,9 +236,11 @@ func (w *world) surveyed(s decisions.Survey) decisions.Policy {
 // survey asks the running brokers about their replicas, and calls done with the answers.
 func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leadership, done func(decisions.Survey)) {
 	w, answers, open := p.w, decisions.Survey{}, 1
+	answered := map[decisions.Leadership][]int32{}
 	finish := func() {
 		open--
 		if open == 0 {
+			w.noteAnswers(i, answered)
 			done(answers)
 		}
 	}
@@ -250,6 +254,11 @@ func (p *process) survey(i *meta.Image, partitions map[int32][]decisions.Leaders
 			logs, _ := result.(map[decisions.Leadership]decisions.Log)
 			w.tracef("controller %d surveys broker %d: %s", p.n.id, id, formatLogs(w, logs))
 			p.sessions.Answered(&answers, i.Registered[id], partitions[id], logs, p.monotonic())
+			for term, l := range logs {
+				if !l.Offline {
+					answered[term] = append(answered[term], id)
+				}
+			}
 			finish()
 		})
 	}

@@ -66,7 +66,9 @@ func (p *process) removeLog(at decisions.Partition, name string, how reconcile.R
 		kept := engine.Copy{Log: name, Dir: fmt.Sprint(w.values), State: how.Copy, Replaced: how.Replaced, Committed: known}
 		n.copies = append(n.copies, &oldCopy{kept, at, new(*l), w.now})
 	}
-	*l = log{topic: l.topic, short: l.short, truncations: l.truncations + 1, cleaning: cleaning{erased: engine.Erased{Required: l.erased.Required}}}
+	w.oracles[at].emptied[n.id] = how.Replaced
+	*l = log{topic: l.topic, short: l.short, truncations: l.truncations + 1, holding: holding{lostUpTo: l.lostUpTo},
+		cleaning: cleaning{erased: engine.Erased{Required: l.erased.Required}}}
 	if !how.Replaced {
 		delete(n.logs, name)
 	}

@@ -17,15 +17,6 @@ func TestDemotions(t *testing.T) { seeds(t, 6, &demotions) }
 // TestDemotionsWithCompaction removes tombstones while demoted replicas are out of the ISR.
 func TestDemotionsWithCompaction(t *testing.T) { seeds(t, 12, &demotions, &compaction) }
 
-// setDemotions tells a replica of the demotions in an image, as the reconciler's tick does.
-func (r *replica) setDemotions(i *meta.Image) {
-	if t := i.ByID.Get(r.at.Topic); t != nil && r.p.w.limits.has(&demotions) {
-		cluster := reconcile.ClusterOf(i)(t.Replicas.At(int(r.at.Index)))
-		cluster.Holding, r.racks = false, cluster.Racks
-		r.step(cluster)
-	}
-}
-
 // setDemotion asks the controller, if there is one, to change a broker's demotion.
 func (w *world) setDemotion(n *node, d meta.Demotion) {
 	if p := w.controller(); p != nil && w.newest.Demotion(n.id) != d {

@@ -23,6 +23,7 @@
 //
 //	world_test.go            time, events and connections, whose messages arrive in order, late or never
 //	log_test.go              the log, which TestModel compares with engine.Log
+//	held_test.go             the mark that it needs before it reports unflushed records as held
 //	corruption_test.go       its damage, which TestDamageModel compares with engine.Log
 //	producers_test.go        producer state, which TestProducers compares with engine.Log
 //	node_test.go             when a broker registers, and asks to be fenced or unfenced
@@ -30,7 +31,7 @@
 //
 // Each seed has the common faults, and switches the other faults and workloads on independently. TestSeeds combines them
 // freely, and each other test always has its own. Every seed ends with a phase without faults, in which the cluster must
-// converge.
+// converge. Five seeds of seven have replication.version=1 from the start, and one gets it in mid-run.
 //
 //	sim_test.go              the driver, and the operator of the last phase
 //	features_test.go         the table of what a seed can have
@@ -45,6 +46,7 @@
 //	admin_test.go            record deletion, topic re-creation and unregistration: TestAdminOperations
 //	force_quorum_test.go     one broker forces a new quorum, and the others rejoin: TestForceQuorum
 //	pipelining_test.go       leaders fail while followers are ahead of their flush: TestPipelining
+//	slow_disk_test.go        a disk pauses, and brokers fail while records commit without its flush: TestSlowDisks
 //	bursts_test.go           partitions of a healthy cluster idle between bursts of writes: TestBursts
 //	demotion_test.go         brokers with slow disks are demoted and promoted: TestDemotions
 //	full_test.go             disks stay full: TestFullDisks
@@ -55,15 +57,21 @@
 //	oracle_test.go           invariants of the committed records and the metadata
 //	protocol_test.go         invariants of each broker's behaviour, which fail before data is lost
 //	losses_test.go           with losses_brokers_test.go: known bugs of other systems, scripted with scenario_test.go
+//	slow_disk_losses_test.go scripted ways to lose a record that one replica has not flushed
 //	known_losses_test.go     checks testdata/losses.txt, which maps those bugs to tests
+//
+// Any change of the product or a model changes a seed's steps. So a bug that a seed finds becomes a scripted scenario or a
+// unit test, and an order of events that must stay tested becomes a schedule of its feature.
 //
 // # Invariants after each step
 //
-// A replica is electable if it is in the ISR or among the eligible leader replicas (ELR).
+// A replica is electable if it is in the ISR or among the eligible leader replicas (ELR). It holds a record that it has
+// flushed, or has in memory and has reported as held.
 //
 //	V1   A record that was acknowledged with acks=all or read is in every later leader's log, at the same offset.
-//	V2   Some electable replica has it on disk.
-//	V3   Every electable replica has it on disk.
+//	V2   Some electable replica is still on the disk with which it registered.
+//	V3   Every electable replica holds the record, and all but one have flushed it. That one may lose it in a crash, and is
+//	     then in no ISR once its broker has registered again.
 //	V4   A replica is missing no record below its high watermark.
 //	V5   The same offset and leader epoch hold the same records on every replica (log matching).
 //	V6   A record that a consumer has read never changes.
@@ -71,11 +79,14 @@
 //	V8   Every ISR member is an assigned replica, and is not in the ELR.
 //	V9   No fenced or shutting-down broker is in the ISR.
 //	V10  A leader that may commit waits for every electable replica.
-//	V11  The high watermark passes only records that all of those have flushed.
+//	V11  The high watermark passes only records that all of those hold, and all but one have flushed. It does without that
+//	     flush only at feature level 1, with all replicas in the ISR, and outside a reassignment. The others are then at
+//	     least two and min ISR, and in two racks if the ISR is.
 //	V12  The high watermark never decreases within a leader epoch.
 //	V13  One broker appends in each leader epoch, and the epochs in a log never decrease.
 //	V14  A replica that is electable, or knows the epoch in which a record was committed, never truncates it.
-//	V15  Followers report, and leaders acknowledge, only flushed records.
+//	V15  A follower fetches from its flushed end, and sends receipts only for records that it holds. A leader acknowledges
+//	     only committed records, or with acks=1 and no transfer pending, those that it has flushed.
 //	V16  Records are acknowledged in the epoch in which they were appended.
 //	V17  Leader epochs and partition epochs never decrease.
 //	V18  A follower fetches only from the leader of its epoch, and drops the responses of older epochs.
@@ -92,7 +103,10 @@
 //	V39  A broker with a full disk leads only what healthy replicas cannot serve, and leadership does not flap.
 //	V40  A replica that lost flushed records is not elected while an intact electable one is running, nor while one is
 //	     down if recovery has made it suspect. So a lost tail violates none of the above; rollback_test.go has the limit.
-//	V41  Even beyond that limit, no replica truncates a committed record below its high watermark, nor a later one without a copy.
+//	     A replica that has lost committed records which it held is not elected. Nor is any other log without them, unless a
+//	     second disk is lost or rolled back and no log that has them answers the survey, or the operator forces a quorum.
+//	V41  Even beyond those limits, no replica truncates a committed record below its high watermark, nor a later one without
+//	     a copy. So a record may be hidden, but is never deleted.
 //	V42  A flapping broker stays fenced for a while.
 //	V43  No broker deletes a log, or an old copy of one, that has the last intact copy of a committed record. Beyond the
 //	     limit of V40 that holds for the records that the log knows to be committed.
@@ -112,6 +126,7 @@
 //	V61  A comparison finds no difference unless a batch was forged.
 //	V62  Within the limit of V40, no broker reports that the replicas lack the records of an old copy.
 //	V65  When a producer's batch is acknowledged, all its earlier batches are committed.
+//	V67  A log on whose memory a commit relies has the mark on disk, so it knows after a crash that it may lack records.
 //
 // In a compacted log, V48 replaces the comparison of records in V1 to V4 and V31.
 //
@@ -134,6 +149,7 @@
 //	     rejoins the ISR when another replica fails.
 //	V63  Every pending copy is settled, unless its broker has the only replica.
 //	V66  Every idempotent producer finishes, also in a log that has forgotten it.
+//	V68  After all brokers have crashed while a disk was paused, any two of three replicas serve with min ISR 2.
 //
 // # Final comparison of the logs with the clients' responses
 //

@@ -49,7 +49,7 @@ var faults = []func(w *world, n, o *node){
 			w.tracef("broker %d begins a controlled shutdown", n.id)
 			n.p.shuttingDown = true
 			n.p.resign()
-			w.after(w.between(100*time.Millisecond, 3*time.Second), nil, func() { w.kill(n, w.between(0, 3*time.Second)) })
+			w.after(w.between(100*time.Millisecond, 3*time.Second), nil, func() { w.shutDown(n) })
 		}
 	},
 	func(w *world, n, _ *node) {
@@ -124,7 +124,7 @@ func (w *world) trim() {
 		}
 		for _, at := range n.p.partitions() {
 			if r := n.p.replicas[at]; r.role.Leads() && w.workloadOf(at) == plainRecords && w.chance(2) {
-				to := r.log.start + batch.Offset(w.rng.Int64N(int64(r.core.HighWatermark()-min(r.log.start, r.core.HighWatermark())+1)))
+				to := r.log.start + batch.Offset(w.rng.Int64N(int64(r.ceiling()-min(r.log.start, r.ceiling())+1)))
 				w.tracef("broker %d trims partition %d below offset %d", n.id, at.Index, to)
 				r.trim(to)
 			}
@@ -151,6 +151,15 @@ func (w *world) kill(n *node, later time.Duration) {
 	w.restartAfter(n, later)
 }
 
+// shutDown ends a controlled shutdown, usually with a clean stop, and restarts the broker later.
+func (w *world) shutDown(n *node) {
+	if n.p != nil && !w.noKills && !w.faultsOff && !w.chance(3) {
+		w.tracef("broker %d closes its logs", n.id)
+		n.p.closeLogs()
+	}
+	w.kill(n, w.between(0, 3*time.Second))
+}
+
 func (w *world) restartAfter(n *node, later time.Duration) {
 	w.after(later+5*time.Millisecond, nil, func() {
 		if n.p == nil && !n.keepDown {
@@ -161,6 +170,9 @@ func (w *world) restartAfter(n *node, later time.Duration) {
 
 // replaceDisk gives a broker an empty disk.
 func (n *node) replaceDisk() {
+	for _, t := range n.w.oracles {
+		t.emptied[n.id] = t.emptied[n.id] || t.log(n.id) != nil
+	}
 	n.journal, n.logs, n.copies, n.disk = &journal{}, map[string]*log{}, nil, meta.UUID{}
 }
 
@@ -299,6 +311,9 @@ func (w *world) bootstrap(on ...int32) {
 		}
 		return w.unfenced(p.store.Image())
 	})
+	if w.limits.holding != always {
+		w.lowerLevel()
+	}
 	p := w.controller()
 	w.topic = meta.NewUUID()
 	p.command(func(i *meta.Image) ([]meta.Change, error) {

@@ -17,24 +17,22 @@ type feature struct {
 	rarely int
 	// schedules must be reached by the feature's own test. Otherwise a change of the model could silently stop testing them.
 	schedules []schedule
-	// bySeed, unless nil, says which seeds have the feature. A new feature needs it, because one more random draw would change
-	// the steps of every regression seed.
-	bySeed func(seed uint64) bool
 }
 
 // The features, which init fills in, because their functions refer to them.
 var (
 	transactions, compaction, corruption, forgery, lostTails, wrongClocks, fullDisks, pipelining, bursts feature
-	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions, idempotence                      feature
+	adminOperations, forcedQuorum, layoutChanges, autopilot, demotions, idempotence, slowDisks           feature
 
 	features = []*feature{&transactions, &compaction, &corruption, &forgery, &lostTails, &wrongClocks, &fullDisks, &pipelining,
-		&bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions, &idempotence}
+		&bursts, &adminOperations, &forcedQuorum, &layoutChanges, &autopilot, &demotions, &idempotence, &slowDisks}
 )
 
 func init() {
 	idempotence = feature{name: "idempotence", inject: (*world).startIdempotentClients, finish: (*world).finishIdempotentClients,
-		rarely: 1, schedules: []schedule{overtakingRefused, forgottenResumes, impliedAck},
-		bySeed: func(seed uint64) bool { return seed%7 == 1 }}
+		rarely: 1, schedules: []schedule{overtakingRefused, forgottenResumes, impliedAck}}
+	slowDisks = feature{name: "slow-disks", inject: (*world).stressSlowDisk, finish: (*world).returnTwoOfThree, rarely: 1,
+		schedules: []schedule{followerHolds, leaderHolds, heldLost, crashedWaits, crashedConfirmed, ineligibleLeads, levelRaised, twoOfThreeServe}}
 	transactions = feature{name: "transactions", schedules: []schedule{loadBelowMinISR}}
 	compaction = feature{name: "compaction", inject: oneIn(3, (*world).absence),
 		schedules: []schedule{deletesRemoved, removedOutOfSync, followerRemoves, producerForgotten, startedOver}}
@@ -60,14 +58,6 @@ func init() {
 
 func (f *feature) String() string { return f.name }
 
-// drawn reports whether a seed has the feature even if it is not in focus.
-func (f *feature) drawn(seed uint64, rng *rand.Rand, odds int) bool {
-	if f.bySeed != nil {
-		return f.bySeed(seed)
-	}
-	return rng.IntN(odds) == 0
-}
-
 func oneIn(n int, f func(*world)) func(*world) {
 	return func(w *world) {
 		if w.chance(n) {
@@ -89,22 +79,20 @@ const (
 )
 
 // drawLimits draws a seed's features and parameters. It always has those in focus, and then fewer others.
-func drawLimits(seed uint64, rng *rand.Rand, focus ...*feature) limits {
+func drawLimits(rng *rand.Rand, focus ...*feature) limits {
 	l := limits{
 		brokers: 3 + rng.IntN(2), partitions: 1 + rng.IntN(3), minISR: 1 + rng.IntN(2), replicas: 3,
 		lag: time.Duration(1+rng.IntN(5)) * time.Second, session: time.Duration(1+rng.IntN(3)) * time.Second,
 		faults: 5 + rng.IntN(25), stallOneIn: 1 << (1 + rng.IntN(8)), eagerVoters: rng.IntN(4) > 0,
 	}
+	l.holding = []level{never, raisedLater, always}[min(rng.IntN(7), 2)]
 	for range faults {
 		l.weights = append(l.weights, max(0, rng.IntN(14)-3))
 	}
 	l.weights[rng.IntN(len(faults))] += 10
 	odds := 2 + rng.IntN(6) + 8*len(focus) // some seeds have many features, and some hardly any
 	for _, f := range features {
-		if f == &bursts {
-			rng.IntN(odds) // The regression seeds depend on a draw at this point.
-		}
-		if f.drawn(seed, rng, odds) || slices.Contains(focus, f) {
+		if rng.IntN(odds) == 0 || slices.Contains(focus, f) {
 			l.features = append(l.features, f)
 		}
 	}
@@ -114,7 +102,10 @@ func drawLimits(seed uint64, rng *rand.Rand, focus ...*feature) limits {
 	} else if l.has(&adminOperations) || l.has(&compaction) || (l.has(&lostTails) && rng.IntN(2) == 0) {
 		l.brokers++
 	}
-	if l.has(&demotions) && l.racks == 0 {
+	if l.has(&slowDisks) && rng.IntN(2) == 0 { // With more brokers, the quorum outlasts more of a partition's replicas.
+		l.brokers = max(l.brokers, 5)
+	}
+	if (l.has(&demotions) || l.has(&slowDisks)) && l.racks == 0 {
 		l.racks = rng.IntN(4)
 	}
 	if l.has(&corruption) && rng.IntN(3) == 0 {

@@ -285,7 +285,11 @@ func (r *replica) ReportConsumers() bool { return false } // no consumer reads f
 
 func (r *replica) MayHold() bool { return r.core.MayHold() }
 
-func (r *replica) Receipt() batch.Offset { return r.log.flushed }
+func (r *replica) Receipt() batch.Offset {
+	end := r.heldEnd()
+	r.step(partition.Held{End: end})
+	return end
+}
 
 func (r *replica) SetLeaderUnreadable(batch.Epoch, bool) bool { return false } // only health reads it
 

@@ -103,6 +103,12 @@ func (n *node) forceQuorum() *meta.Image {
 		fail(err)
 	}
 	w.tracef("broker %d forces a new quorum", n.id)
+	for _, t := range w.oracles { // The operator has declared the other disks lost, so the survivor leads without what it held.
+		t.excused = t.excused || (t.mayLead(n) && t.lostHeld(n.id))
+	}
+	for _, l := range n.logs { // see engine.Engine.AcceptLostHeld
+		l.marked, l.lostHeld = false, false
+	}
 	return i
 }
 

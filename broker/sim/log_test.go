@@ -37,6 +37,7 @@ type log struct {
 	unconfirmed         batch.Offset // see engine.Prefix
 	short               bool         // the disk has lost flushed records, and the partition has not recovered from that yet
 	suspect             bool         // see engine.Log.Suspect
+	holding
 	damage
 	cleaning
 	topic meta.UUID // the topic ID, which the log's name does not include
@@ -123,6 +124,7 @@ func (l *log) truncate(to batch.Offset) {
 	l.entries = l.entries[:n:n]
 	l.end, l.flushed, l.truncations = to, to, l.truncations+1
 	l.high, l.cleaned, l.unconfirmed = min(l.high, to), min(l.cleaned, to), min(l.unconfirmed, to)
+	l.reported = min(l.reported, to)
 	l.start = min(l.start, to) // the start may be inside the removed batch
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
 	l.dropDamage()
@@ -137,7 +139,7 @@ func (l *log) find(at batch.Offset) int {
 // restart empties the log and starts it at an offset.
 func (l *log) restart(at batch.Offset) {
 	*l = log{start: at, flushed: at, end: at, fence: l.fence, truncations: l.truncations + 1, topic: l.topic,
-		short: l.short, suspect: l.suspect,
+		short: l.short, suspect: l.suspect, holding: holding{marked: l.marked, lostHeld: l.lostHeld, lostUpTo: l.lostUpTo},
 		cleaning: cleaning{erased: l.erased, cleaned: min(l.cleaned, at), syncing: l.syncing, syncEpoch: l.syncEpoch}}
 }
 
@@ -169,6 +171,7 @@ func (l *log) crash(more int) {
 		l.end = l.flushed
 	}
 	l.flushed, l.unconfirmed = l.end, l.end
+	l.crashed(l.end)
 	l.entries = l.entries[:n:n]
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= l.end })
 }

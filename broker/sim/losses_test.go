@@ -16,7 +16,7 @@ import (
 // bugs quickly.
 func TestLosses(t *testing.T) {
 	testenv.Slow(t)
-	for _, x := range slices.Concat(replicationLosses, controllerLosses, diskLosses) {
+	for _, x := range slices.Concat(replicationLosses, controllerLosses, diskLosses, slowDiskLosses) {
 		t.Run(x.name, func(t *testing.T) {
 			s := newScenario(t, x)
 			defer func() {

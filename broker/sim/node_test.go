@@ -32,6 +32,7 @@ type node struct {
 	disk       meta.UUID     // the data directory's ID; zero if the disk is empty
 	p          *process      // nil if the broker is down
 	slow       time.Duration // maximum flush latency
+	diskPaused time.Duration // no write that begins before this time ends before it
 	diskFailed bool          // every flush fails
 	full       bool          // the disk is full
 	copies     []*oldCopy    // the logs that it has set aside
@@ -127,6 +128,12 @@ type decision struct {
 	done func(error)
 }
 
+// metadataWrite is a call of meta.Store that waits for its turn.
+type metadataWrite struct {
+	call func() error
+	done func(error)
+}
+
 // tick is a tenth of the Raft election timeout.
 const tick = 100 * time.Millisecond
 
@@ -141,7 +148,7 @@ func (n *node) start() {
 	p.topics, p.offline, p.fetching = map[meta.UUID]*meta.Topic{}, map[decisions.Partition]error{}, p.fetchSettings()
 	p.verdicts, p.repair = reconcile.Verdicts{}, repair.NewCore(n.id, false)
 	p.startClock()
-	n.p, n.journal.p, n.journal.fail, n.diskFailed = p, p, 0, false
+	n.p, n.journal.p, n.journal.fail, n.diskFailed, n.diskPaused = p, p, 0, false, 0
 	store, err := meta.OpenMember(context.Background(), n.journal,
 		func(err error) { w.failf("V19: broker %d cannot apply metadata: %v", n.id, err) })
 	if err != nil {
@@ -224,6 +231,9 @@ func (p *process) stop(reason string) {
 			n.logs[name].crash(w.rng.IntN(4))
 		}
 	})
+	for at := range p.replicas {
+		w.cover(heldLost, w.oracles[at].lostHeld(n.id))
+	}
 	if torn && !w.noKills && w.chance(2) {
 		for _, l := range n.logs {
 			l.suspect = true
@@ -304,21 +314,33 @@ func (p *process) Propose(_ context.Context, term uint64, data []byte) (uint64, 
 		p.w.after(0, p, func() {
 			p.deciding, p.decisions = nil, p.decisions[1:]
 			done(err)
-			p.decide()
+			p.writeMetadata()
 		})
 	})
 	return 0, nil
 }
 
-// decide runs the queued decisions one at a time, as meta.Store serializes them.
-func (p *process) decide(more ...decision) {
-	p.decisions = append(p.decisions, more...)
-	for p.deciding == nil && len(p.decisions) > 0 {
-		err := p.store.Decide(context.Background(), func(i *meta.Image) ([]meta.Change, error) {
+// decide queues a decision.
+func (p *process) decide(d decision) {
+	p.enqueue(func() error {
+		return p.store.Decide(context.Background(), func(i *meta.Image) ([]meta.Change, error) {
 			p.w.reported = p.reports.At(i, p.monotonic())
 			defer func() { p.w.reported = decisions.Conditions{} }()
-			return p.decisions[0].f(i)
+			return d.f(i)
 		})
+	}, d.done)
+}
+
+// enqueue queues a call that may write metadata.
+func (p *process) enqueue(call func() error, done func(error)) {
+	p.decisions = append(p.decisions, metadataWrite{call, done})
+	p.writeMetadata()
+}
+
+// writeMetadata runs the queued calls one at a time, as meta.Store serializes them.
+func (p *process) writeMetadata() {
+	for p.deciding == nil && len(p.decisions) > 0 {
+		err := p.decisions[0].call()
 		if p.deciding != nil {
 			p.work()
 			return

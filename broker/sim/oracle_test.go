@@ -31,10 +31,12 @@ type oracle struct {
 	table   table // of a compacted topic, below tableAt
 	tableAt batch.Offset
 
-	undrained   []batch.Epoch // in which a corrupt leader gave up without waiting for its followers
-	unwitnessed []int32       // partition epochs in which a survey could ask no intact electable replica
-	excused     bool          // a short replica was elected in one of them
-	lost        bool          // that has cost a committed record, so seen no longer describes the partition
+	undrained   []batch.Epoch  // in which a corrupt leader gave up without waiting for its followers
+	unwitnessed []int32        // partition epochs in which a survey could ask no intact electable replica
+	twoFaults   []int32        // partition epochs in which a survey found only logs that a crash or a lost disk has shortened
+	emptied     map[int32]bool // the brokers whose log was lost or replaced, and has not been in the ISR since
+	excused     bool           // a short replica was elected in one of them
+	lost        bool           // that has cost a committed record, so seen no longer describes the partition
 
 	verified map[batch.Epoch][]int32 // the replicas that have read all their records for the leader of an epoch
 }
@@ -187,22 +189,26 @@ func (t *oracle) mayLead(n *node) bool {
 	return slices.Contains(at.ISR, n.id) || slices.Contains(at.Eligible, n.id)
 }
 
-// checkDurable checks that an electable replica exists (V2), and that each one has flushed all committed records from
-// an offset on (V3).
+// checkDurable checks that an electable replica exists (V2), and that each one holds all committed records from an offset on,
+// and at most one has not flushed them (V3).
 func (t *oracle) checkDurable(i *meta.Image, from batch.Offset) {
 	topic := i.ByID.Get(t.at.Topic)
 	if topic == nil || t.lost {
 		return
 	}
 	at, kept := topic.Replicas.At(int(t.at.Index)), t.high == 0
+	var unflushed []int32
 	for _, b := range append(slices.Clone(at.ISR), at.Eligible...) {
 		n := t.w.nodes[b-1]
 		if !n.diskRegistered(i) {
 			continue
 		}
 		kept = true
-		// a short replica may stay eligible, and is in the ISR until its broker is fenced or has registered again
-		if t.short(b) && (t.excused && b == at.Leader || !slices.Contains(at.ISR, b) || n.p == nil || n.p.registered(i) == nil) {
+		if l := t.log(b); l != nil && l.topic == t.at.Topic && !l.short && l.flushed < t.high {
+			unflushed = append(unflushed, b)
+		}
+		// a short or crashed replica may stay eligible, and is in the ISR until its broker is fenced or has registered again
+		if (t.short(b) || t.lostHeld(b)) && (t.excused && b == at.Leader || !slices.Contains(at.ISR, b) || n.p == nil || n.p.registered(i) == nil) {
 			continue
 		}
 		if !t.has(n, topic.Name, from) {
@@ -210,23 +216,29 @@ func (t *oracle) checkDurable(i *meta.Image, from batch.Offset) {
 				b, t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch, t.high)
 		}
 	}
+	if len(unflushed) > 1 {
+		t.failf("V3: brokers %v are electable for partition %d, but have not flushed the committed records below %d", unflushed, t.at.Index, t.high)
+	}
 	if !kept {
 		t.failf("V2: no electable replica of partition %d (ISR %v, ELR %v, partition epoch %d) has the committed records",
 			t.at.Index, at.ISR, at.Eligible, at.PartitionEpoch)
 	}
 }
 
-// has reports whether a node has flushed all committed records from an offset on.
+// has reports whether a node has all committed records from an offset on, flushed or reported as held.
 func (t *oracle) has(n *node, topic string, from batch.Offset) bool {
 	l := n.logs[logName(topic, t.at.Index)]
 	if l == nil || l.topic != t.at.Topic { // the log belongs to a deleted topic of the same name
 		return t.high == 0
 	}
+	if max(l.flushed, l.reported) < t.high && !t.lost {
+		return false
+	}
 	if t.w.workloadOf(t.at) == keyedRecords {
 		return t.hasCompacted(n, l)
 	}
 	want := t.seen[t.find(max(from, l.start)):]
-	return l.flushed >= t.high && l.start <= t.start && slices.Equal(want, l.read(max(from, l.start), t.high, 1<<30))
+	return l.end >= t.high && l.start <= t.start && slices.Equal(want, l.read(max(from, l.start), t.high, 1<<30))
 }
 
 // applied checks an image against other brokers' at the same index (V19), and against the previous image.
@@ -294,13 +306,14 @@ func (w *world) checkPartitionChange(i *meta.Image, t *meta.Topic, n int32, was,
 	key := decisions.Partition{Topic: t.ID, Index: n}
 	if w.oracles[key] == nil {
 		w.oracles[key] = &oracle{w: w, at: key, name: logName(t.Name, n), values: map[logPosition]uint64{}, leaders: map[batch.Epoch]*process{},
-			verified: map[batch.Epoch][]int32{}}
+			verified: map[batch.Epoch][]int32{}, emptied: map[int32]bool{}}
 	}
 	if at.Leader != was.Leader && was.Brokers != nil {
 		old := i.Registered[was.Leader]
 		forced := quorum.GenerationOf(i.Index()) != quorum.GenerationOf(w.before) // a forced quorum also applies uncommitted entries
 		w.oracles[key].leaderChanged(was, old != nil && !old.Fenced && !old.ShuttingDown && !forced && !w.oracles[key].excused &&
 			!slices.Contains(w.oracles[key].undrained, was.Epoch))
+		w.oracles[key].noteCrashedElection(was, at)
 		w.oracles[key].checkElection(t.Name, was, at)
 	}
 	w.oracles[key].checkDurable(i, 0)

@@ -38,43 +38,64 @@ func (r *replica) checkMaximalISR() {
 	}
 }
 
-// checkCommit checks V11: the maximal ISR has flushed everything below a new high watermark.
+// checkCommit checks V11: the maximal ISR holds everything below a new high watermark, and all but one have flushed it.
 func (r *replica) checkCommit(high batch.Offset) {
 	w, at := r.p.w, r.assignment()
-	if high > r.log.flushed {
-		w.failf("V11, V12: broker %d, partition %d: high watermark %d is above the flushed end %d", r.p.n.id, r.at.Index,
-			high, r.log.flushed)
+	if high > max(r.log.flushed, r.log.reported) {
+		w.failf("V11, V12: broker %d, partition %d: high watermark %d is above the flushed end %d and the held end %d", r.p.n.id,
+			r.at.Index, high, r.log.flushed, r.log.reported)
 	}
 	if at == nil || at.PartitionEpoch != r.role.PartitionEpoch {
 		return // a follower may since have been allowed to discard its replica
 	}
+
 	name := logName(w.newest.ByID.Get(r.at.Topic).Name, r.at.Index)
+	var spared []int32
 	for _, b := range at.Brokers {
 		n := w.nodes[b-1]
-		if l := n.logs[name]; r.inMaximalISR(b) && n.diskRegistered(w.newest) && (l == nil || l.flushed < high && !l.short) {
-			w.failf("V11: broker %d commits partition %d up to %d with ISR %v and proposed %v, but broker %d has not flushed that",
+		switch l := n.logs[name]; {
+		case !r.inMaximalISR(b) || !n.diskRegistered(w.newest) || (l != nil && (l.short || l.flushed >= high)):
+		case l == nil || !l.vouchesFor(high):
+			w.failf("V11: broker %d commits partition %d up to %d with ISR %v and proposed %v, but broker %d does not hold that",
 				r.p.n.id, r.at.Index, high, r.role.ISR, r.proposed, b)
+		case !l.marked:
+			w.failf("V67: broker %d commits partition %d up to %d, which broker %d holds without a mark", r.p.n.id, r.at.Index, high, b)
+		default:
+			spared = append(spared, b)
 		}
+	}
+
+	// A new leader starts with the high watermark that it had as a follower, which an earlier leader has committed.
+	if high > w.oracles[r.at].high {
+		r.checkSpared(at, spared)
 	}
 }
 
-// checkAck checks that acknowledged records are flushed (V15) and were appended in the current epoch (V16).
-func (r *replica) checkAck(epoch batch.Epoch, e entry) {
+// checkAck checks that acknowledged records are committed or flushed (V15), and were appended in the current epoch (V16).
+func (r *replica) checkAck(epoch batch.Epoch, e entry, all bool) {
 	if r.role.Epoch != epoch || !r.role.Leads() {
 		r.p.w.failf("V16: broker %d acknowledges %+v of partition %d, appended in epoch %d, in role %+v", r.p.n.id, e,
 			r.at.Index, epoch, r.role)
 	}
-	if e.next > r.log.flushed {
-		r.p.w.failf("V15: broker %d acknowledges %+v of partition %d, but has flushed only up to %d", r.p.n.id, e,
-			r.at.Index, r.log.flushed)
+	limit := r.log.flushed
+	if all || r.role.PartitionEpoch < r.transferUntil {
+		limit = r.HighWatermark()
+	}
+	if e.next > limit {
+		r.p.w.failf("V15: broker %d acknowledges %+v of partition %d, but has flushed up to %d and committed up to %d", r.p.n.id, e,
+			r.at.Index, r.log.flushed, r.HighWatermark())
 	}
 }
 
-// checkFetch checks V15: a follower reports only flushed records.
+// checkFetch checks V15: a follower fetches from its flushed end, and sends receipts only for what it may report as held.
 func (r *replica) checkFetch(in wire.FetchRequestPartition) {
 	if end := batch.Offset(in.FetchOffset); end > r.log.flushed {
 		r.p.w.failf("V15: broker %d fetches partition %d at offset %d, but has flushed only up to %d", r.p.n.id,
 			r.at.Index, end, r.log.flushed)
+	}
+	if held := batch.Offset(in.HeldOffset); held > r.log.reported {
+		r.p.w.failf("V15: broker %d sends a receipt for offset %d of partition %d, but its log has reported only %d as held", r.p.n.id,
+			held, r.at.Index, r.log.reported)
 	}
 }
 

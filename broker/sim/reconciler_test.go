@@ -49,18 +49,28 @@ func (p *process) reconcile() {
 		p.followImage()
 		for _, at := range p.partitions() {
 			r := p.replicas[at]
-			r.setDemotions(i)
+			r.setCluster(i)
 			if r.role.Leads() {
 				r.step(partition.Tick{Now: p.monotonic(), Eligible: p.store.Image().EligibleForISR})
 				r.announceLogStart()
 				p.checkExpiry()
 			}
-			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
+			r.log.high = r.ceiling() // the engine's periodic checkpoint
+			r.writeMark()
 		}
 		if i != p.store.Image() {
 			p.reconcile()
 		}
 	})
+}
+
+// setCluster tells a replica about the brokers and the feature level of an image, as the reconciler's tick does.
+func (r *replica) setCluster(i *meta.Image) {
+	if t := i.ByID.Get(r.at.Topic); t != nil {
+		cluster := reconcile.ClusterOf(i)(t.Replicas.At(int(r.at.Index)))
+		r.racks = cluster.Racks
+		r.step(cluster)
+	}
 }
 
 // applyImage creates, updates and deletes replicas to match an image.
@@ -206,7 +216,8 @@ func (x localReplica) Log() reconcile.LogState {
 
 func (r *replica) logState() reconcile.LogState {
 	l := r.log
-	return reconcile.LogState{Open: true, Corrupt: l.corrupt(), Start: l.start, End: l.end, Suspect: l.suspect, Erased: l.erased}
+	return reconcile.LogState{Open: true, Corrupt: l.corrupt(), Start: l.start, End: l.end, Suspect: l.suspect, LostHeld: l.lostHeld,
+		Held: r.core.HeldEnd(), Erased: l.erased}
 }
 
 func (x localReplica) Remove(how reconcile.Removal) error {
@@ -215,11 +226,11 @@ func (x localReplica) Remove(how reconcile.Removal) error {
 		return engine.ErrNoRoomForCopy
 	}
 	p.w.cover(eligibleStartedOver, electable(x.to, p.n.id))
-	if t := p.w.oracles[x.at]; how.Replaced && !l.short && !t.excused && !t.voids(l) && t.mayLead(p.n) && x.to.Epoch == t.epoch() {
+	if t := p.w.oracles[x.at]; how.Replaced && !l.short && l.lostUpTo <= l.end && !t.excused && !t.voids(l) && t.mayLead(p.n) && x.to.Epoch == t.epoch() {
 		t.failf("V14: broker %d removes partition %d, but is electable and has lost nothing", p.n.id, x.at.Index)
 	}
 	if r := x.replica(); r != nil {
-		l.high = r.HighWatermark()
+		l.high = r.ceiling()
 		r.close()
 	}
 	p.verdicts.Removed(x.at, x.to)

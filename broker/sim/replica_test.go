@@ -28,6 +28,9 @@ type replica struct {
 	announcedStart batch.Offset // the log start offset last announced to followers
 	reportedStart  batch.Offset // the log start offset last reported to the leader
 
+	mark          markWriter
+	transferUntil int32 // the partition epoch that ends the last leadership transfer
+
 	flushing  bool
 	failed    bool     // a flush has failed
 	committed []waiter // appends with acks=all
@@ -103,6 +106,9 @@ func (r *replica) readableEnd() batch.Offset {
 	return r.log.end
 }
 
+// ceiling returns the end of the records that the engine may delete, compact or checkpoint as committed.
+func (r *replica) ceiling() batch.Offset { return min(r.HighWatermark(), r.log.flushed) }
+
 func (r *replica) compacted() bool { return r.p.w.workloadOf(r.at) == keyedRecords }
 
 // The following methods implement replication.Source.
@@ -145,7 +151,8 @@ func (r *replica) setRole(role partition.Role) {
 	}
 	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start, min(r.log.cleaned, r.log.flushed)), End: r.log.end, Flushed: r.log.flushed, Now: r.p.monotonic()})
 	if slices.Contains(role.ISR, role.Self) {
-		r.log.suspect, r.log.syncing = false, false
+		r.log.suspect, r.log.syncing, r.log.lostHeld, r.log.lostUpTo = false, false, false, 0
+		delete(r.p.w.oracles[r.at].emptied, role.Self)
 	}
 	if high := r.core.HighWatermark(); high < r.log.high {
 		r.p.w.failf("V38: broker %d, partition %d: high watermark %d is below the checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
@@ -177,7 +184,11 @@ func (r *replica) step(e partition.Event) {
 		r.proposed = nil
 	}
 	r.role = r.core.Role()
-	switch e.(type) {
+	switch e := e.(type) {
+	case partition.RoleChanged, partition.Cluster:
+		r.allowHolding(r.core.MayHold())
+	case partition.TransferStarted:
+		r.transferUntil = max(r.transferUntil, e.Until)
 	case partition.Truncated, partition.Restarted:
 		r.sendable = 0
 	}
@@ -314,7 +325,7 @@ func (r *replica) await(epoch batch.Epoch, e entry, all bool, done func(e entry,
 	}
 	respond := func(ok bool) {
 		if ok {
-			r.checkAck(epoch, e)
+			r.checkAck(epoch, e, all)
 		}
 		done(e, ok)
 	}
@@ -332,7 +343,7 @@ func (r *replica) flush() {
 	}
 	r.flushing = true
 	end, cut := r.log.end, r.log.truncations
-	r.p.w.after(r.p.w.between(100*time.Microsecond, max(r.p.n.slow, 2*time.Millisecond)), r.p, func() {
+	r.p.w.after(r.p.n.writeTime(), r.p, func() {
 		r.flushing = false
 		if r.removed {
 			return

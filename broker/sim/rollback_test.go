@@ -41,6 +41,7 @@ var diskLosses = []loss{
 		s.write(1)
 	}},
 	{"a replica that returns from a snapshot leads alone, and then the intact ones return", 2, 0, func(s *scenario) {
+		s.atLevel0()
 		s.write(2)
 		old := s.a.snapshot()
 		s.write(5)
@@ -49,7 +50,7 @@ var diskLosses = []loss{
 		s.awaitISR(s.a, s.c)
 		s.stop(s.a, s.c)
 		s.a.rollBack(old)
-		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.awaitOffline()
 		s.start(s.a)
 		s.awaitLeader(s.a)
 		s.start(s.b, s.c)
@@ -87,7 +88,7 @@ var diskLosses = []loss{
 		s.wait(3 * time.Second) // for the checkpoints of the high watermark
 		s.stop(s.a, s.b)
 		s.a.rollBack(old)
-		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.awaitOffline()
 		s.start(s.a, s.c)
 		s.awaitISR(s.a, s.c)
 		s.reassign(s.a, s.c, s.d)
@@ -106,7 +107,7 @@ var diskLosses = []loss{
 		s.stop(s.a, s.b)
 		crashed.high = high
 		s.a.rollBack(old)
-		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.awaitOffline()
 		s.start(s.a, s.c)
 		s.awaitISR(s.a, s.c)
 		s.reassign(s.a, s.c, s.d)
@@ -123,13 +124,14 @@ var diskLosses = []loss{
 		s.disconnect(s.b, s.nodes...)
 		s.stop(s.a)
 		s.a.rollBack(old)
-		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.awaitOffline()
 		s.start(s.a, s.c)
 		s.awaitISR(s.a, s.c)
 		s.reconnect()
 		s.until("the follower keeps a copy", func() bool { return s.covered[truncationKept] > 0 })
 	}},
 	{"a leader returns from a snapshot with an uncommitted tail that is longer than what was committed instead", 1, 0, func(s *scenario) {
+		s.atLevel0()
 		s.write(2)
 		s.stop(s.c)
 		s.awaitISR(s.a, s.b)
@@ -148,7 +150,7 @@ var diskLosses = []loss{
 		s.limits.minISR = 2
 		s.stop(s.a, s.b)
 		s.a.rollBack(old)
-		s.until("the partition is offline", func() bool { return s.at().Leader == meta.NoBroker })
+		s.awaitOffline()
 		s.start(s.a)
 		s.awaitLeader(s.a)
 		s.start(s.b, s.c)
@@ -365,7 +367,7 @@ func (t *oracle) hasAll(broker int32) bool {
 // canWitness reports whether a broker's log has lost nothing, and opens.
 func (t *oracle) canWitness(broker int32) bool {
 	l := t.log(broker)
-	return l == nil || (!l.short && !l.offline)
+	return l == nil || (!l.short && !l.offline && !t.lostHeld(broker))
 }
 
 // checkElection checks V40 for a partition's new state.

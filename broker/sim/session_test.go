@@ -148,13 +148,15 @@ func (f *fetchSession) RecordFetch(r *replica, at partition.Position, eligible p
 	if diverged == nil && err == nil {
 		f.acked[r] = at.End
 		f.p.w.cover(ackAhead, at.End > r.log.flushed)
-		r.step(at.Fetched(&r.role, r.log, eligible, f.p.monotonic()))
+		e := at.Fetched(&r.role, r.log, eligible, f.p.monotonic())
+		e.LeaderHeld = r.heldEnd()
+		r.step(e)
 	}
 	return diverged, err
 }
 
 func (f *fetchSession) Await(r *replica, from batch.Offset) {
-	if r.Err() == nil && r.role.Leads() && max(r.sendable, r.log.flushed) <= from {
+	if r.Err() == nil && r.role.Leads() && max(r.sendable, r.log.reported, r.log.flushed) <= from {
 		r.register(&f.reader, from)
 	} else {
 		f.reader.markReady(r)

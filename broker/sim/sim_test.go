@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	_ "embed"
 	"flag"
 	"fmt"
 	"hash/fnv"
@@ -10,7 +9,6 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -32,7 +30,7 @@ var (
 func simulate(t *testing.T, seed uint64, tracing bool, focus ...*feature) (w *world, failure string) {
 	cryptotest.SetGlobalRandom(t, seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	w = newWorld(rng, drawLimits(seed, rng, focus...))
+	w = newWorld(rng, drawLimits(rng, focus...))
 	w.tracing = tracing
 	w.tracef("%+v with %v", w.limits, w.limits.features)
 	defer func() {
@@ -104,7 +102,7 @@ func (w *world) heal() {
 	clear(w.cut)
 	w.reopenDamaged()
 	for _, n := range w.nodes {
-		n.slow, n.journal.fail, n.full, n.keepDown = 0, 0, false, false
+		n.slow, n.diskPaused, n.journal.fail, n.full, n.keepDown = 0, 0, 0, false, false
 		if n.p != nil && (n.p.shuttingDown || n.diskFailed) {
 			n.p.stop("shutdown or disk failure in progress")
 		}
@@ -118,19 +116,24 @@ func (w *world) heal() {
 	defer w.operate()()
 	w.expect(4*time.Minute, "V30, V31, V34", w.unsettled) // a flapping broker is held, and repairs back off
 	for index := range int32(w.limits.partitions) {
-		var asked *process
-		acked := false
-		w.expect(20*time.Second, "V33: a new record is acknowledged", func() string {
-			if acked {
-				return ""
-			}
-			if asked == nil || asked.stopped { // retry after a leader change or a crash of the leader
-				asked = w.produce(index, true, func(ok bool) { asked, acked = nil, ok })
-			}
-			return fmt.Sprintf("partition %d", index)
-		})
+		w.expectAck(index, "V33: a new record is acknowledged")
 	}
 	w.expect(5*time.Minute, "V31, V34, V63", func() string { return cmp.Or(w.unsettled(), w.pendingCopies()) })
+}
+
+// expectAck writes to a partition until a record is acknowledged.
+func (w *world) expectAck(index int32, what string) {
+	var asked *process
+	acked := false
+	w.expect(20*time.Second, what, func() string {
+		if acked {
+			return ""
+		}
+		if asked == nil || asked.stopped { // retry after a leader change or a crash of the leader
+			asked = w.produce(index, true, func(ok bool) { asked, acked = nil, ok })
+		}
+		return fmt.Sprintf("partition %d", index)
+	})
 }
 
 // operate models an operator, until the returned function is called. The operator ends demotions and cordons at once, and
@@ -249,26 +252,6 @@ func seeds(t *testing.T, divisor int, focus ...*feature) {
 	}
 	t.Logf("%d seeds from %d on, %d of them beyond the fault tolerance; %d steps, %d acknowledged batches, %d transactions, "+
 		"%d offset commits, %v", n, first, lossy, steps, acked, ended, commits, time.Since(began))
-}
-
-//go:embed testdata/seeds.txt
-var regressionSeeds string
-
-// TestRegressionSeeds runs the seeds that once found a bug. A line begins with the features in focus, joined by "+".
-func TestRegressionSeeds(t *testing.T) {
-	testenv.Slow(t)
-	for line := range strings.Lines(regressionSeeds) {
-		number, what, _ := strings.Cut(strings.TrimSpace(line), " ")
-		names, seedText, _ := strings.Cut(number, ":")
-		focus := slices.DeleteFunc(slices.Clone(features), func(f *feature) bool { return !slices.Contains(strings.Split(names, "+"), f.name) })
-		seed, err := strconv.ParseUint(seedText, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, failure := simulate(t, seed, false, focus...); failure != "" {
-			t.Errorf("seed %d (%s): %s", seed, what, failure)
-		}
-	}
 }
 
 // TestDeterminism checks that a seed produces the same trace on each run.

@@ -130,7 +130,7 @@ func (r *replica) stable(high batch.Offset) batch.Offset {
 // digest answers a request once the replica has caught up with it, as engine.View does.
 func (p *process) digest(term decisions.Leadership, request verify.Request, deadline time.Duration, respond func(any)) {
 	w, r := p.w, p.replicas[term.Partition]
-	if r == nil || r.role.Epoch != term.Epoch || r.HighWatermark() < request.High {
+	if r == nil || r.role.Epoch != term.Epoch || r.ceiling() < request.High {
 		if w.now < deadline {
 			w.after(100*time.Millisecond, p, func() { p.digest(term, request, deadline, respond) })
 		} else {

@@ -65,6 +65,7 @@ type limits struct {
 	replicas                    int   // the initial replication factor
 	stallOneIn                  int   // one in this many steps is delayed (stallTime)
 	racks                       int   // 0: the brokers have none
+	holding                     level // when commits may do without one flush
 	eagerVoters                 bool  // a fenced voter soon loses its vote, so that faults often coincide with voter changes
 }
 

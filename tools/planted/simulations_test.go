@@ -14,6 +14,7 @@ const (
 	exhausted        = "broker/internal/cluster/decisions/exhausted.go"
 	reassign         = "broker/internal/cluster/decisions/reassign.go"
 	elections        = "broker/internal/cluster/decisions/election.go"
+	heldElection     = "broker/internal/cluster/decisions/held.go"
 	sessions         = "broker/internal/cluster/decisions/sessions.go"
 	autopilotCore    = "broker/internal/cluster/decisions/autopilot.go"
 	autopilotPlan    = "broker/internal/cluster/decisions/autopilot_plan.go"
@@ -145,7 +146,7 @@ var plantedCorruption = []bug{
 var plantedLostTails = []bug{
 	{"an election does not compare the logs", []edit{{elections, "leader = e.best(witnesses)", "leader = e.first(e.at.Brokers, witnesses)"},
 		{elections, "return l.ahead(o) && l.Committed > o.End", "return false"}}},
-	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && e.logs[leader].Suspect", "false"}}},
+	{"a replica that discarded a torn frame leads alone", []edit{{elections, "alone && len(absent) > 0 && e.logs[leader].Suspect", "false"}}},
 	{"a follower truncates committed records", []edit{{"broker/internal/replicas/replication/realign.go", "if c.Protects == nil ||", "if true ||"}}},
 	{"a broker expires data by the latest clock",
 		[]edit{{"internal/steady/majority.go", "clocks[min(brokers/2, len(clocks)-1)]", "clocks[0]"}}},
@@ -210,6 +211,24 @@ var plantedPipelining = []bug{
 	{"the leader does not rewind after a follower's error",
 		[]edit{{progress, "p.next = offset", "p.next = max(p.next, offset)"}}},
 	{"acknowledgements do not open the window", []edit{{progress, "p.inflight[n].from < offset", "false"}}},
+}
+
+// plantedSlowDisks break the commit rule, or the elections that it needs.
+var plantedSlowDisks = []bug{
+	{"a commit counts one disk", []edit{{commitRule, "end = min(ends.held, ends.others)", "end = ends.held"}}},
+	{"a commit does not wait for a receipt", []edit{{commitRule, "ends.add(b, f.end, f.held)", "ends.add(b, f.end, c.end)"}}},
+	{"a receipt counts as a flush", []edit{{core, "	f.end = e.End\n", "	f.end = max(e.End, e.Held)\n"}}},
+	{"a lone crashed replica leads", []edit{{elections, "if alone && e.logs[leader].LostHeld && !waits {", "if false {"}}},
+	{"a crashed replica waits for empty logs forever", []edit{{heldElection, " || empty == len(others):", " || empty < 0:"}}},
+	{"no ineligible log confirms a crashed replica", []edit{{heldElection, "case confirmed || ", "case "}}},
+	{"a leader holds records without the mark", []edit{{commitRule, "held: c.held,", "held: c.end,"}}},
+	{"a follower holds records without the mark",
+		[]edit{{"broker/internal/replicas/replication/receipt.go", "held := r.Receipt();", "held := max(r.Receipt(), r.log.EndOffset());"}}},
+	{"a replica holds records while another is outside the ISR", []edit{{commitRule, " && r.fullISR() && ", " && "}}},
+	{"a replica holds records during a reassignment", []edit{{commitRule, " && !r.Reassigning", ""}}},
+	{"a replica holds records at feature level 0", []edit{{commitRule, "c.cluster.Holding && ", ""}}},
+	{"the only replica in its rack holds records", []edit{{commitRule, "len(racks) >= minRacks", "len(racks) >= 1"}}},
+	{"an election overlooks what a running replica holds", []edit{{reconcileState, "held > at.End {", "false {"}}},
 }
 
 // plantedBursts are bugs that show when partitions are idle between writes.
@@ -373,6 +392,7 @@ var simulations = []plan{
 	{simulation("broker/sim", "TestAdminOperations"), plantedAdmin},
 	{simulation("broker/sim", "TestForceQuorum"), plantedForceQuorum},
 	{simulation("broker/sim", "TestPipelining"), plantedPipelining},
+	{simulation("broker/sim", "TestLosses|TestSlowDisks"), plantedSlowDisks},
 	{simulation("broker/sim", "TestBursts"), plantedBursts},
 	{simulation("broker/sim", "TestFullDisks"), plantedFull},
 	{simulation("broker/sim", "TestLostTails|TestWrongClocks"), plantedLostTails},
