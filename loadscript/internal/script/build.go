@@ -52,9 +52,10 @@ func (c *call) topicOf(param string) topicUse {
 type flow struct {
 	produce *plan.Produce
 	consume *plan.Consume
-	watch   *plan.Watch
 	replies *plan.Replies
 	topic   topicUse
+	// add puts a flow that uses no topic(…) into a scenario. Such a flow has none of the other fields.
+	add func(*plan.Scenario)
 	// others holds the rest of a list of topics. The scenario gets a copy of the flow for each.
 	others []topicUse
 	// replays holds the flows of a replay(…), which has none of the other fields.
@@ -229,8 +230,8 @@ func buildProcess(c *call) (any, error) {
 }
 
 func buildWatch(c *call) (any, error) {
-	return flow{watch: &plan.Watch{Pos: c.pos, Group: arg[string](c, "group"), Topic: arg[string](c, "topic"),
-		NoDrain: !arg[bool](c, "drain")}}, nil
+	w := plan.Watch{Pos: c.pos, Group: arg[string](c, "group"), Topic: arg[string](c, "topic"), NoDrain: !arg[bool](c, "drain")}
+	return flow{add: func(s *plan.Scenario) { s.Watch = append(s.Watch, w) }}, nil
 }
 
 // labelWatchedGroup lets thresholds omit the label of a watched group, if they can mean no other consumer.

@@ -94,8 +94,8 @@ func addFlow(s *plan.Scenario, f flow) {
 		}
 		return
 	}
-	if f.watch != nil {
-		s.Watch = append(s.Watch, *f.watch)
+	if f.add != nil {
+		f.add(s)
 		return
 	}
 	if f.produce != nil {

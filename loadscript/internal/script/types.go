@@ -304,9 +304,12 @@ func unpackTopicName(c *conv, v starlark.Value) any {
 }
 
 func unpackFlow(c *conv, v starlark.Value) any {
-	if b := result(c, v, wantFlow, "produce", "lifecycle", "replay", "consume", "share_consume", "process", "watch", "replies"); b != nil {
-		return b
+	if b, ok := v.(*built); ok {
+		if _, isFlow := b.value.(flow); isFlow {
+			return b
+		}
 	}
+	c.err(units.WrongType(v, wantFlow), "")
 	return nil
 }
 
