@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -44,69 +45,94 @@ func serveReport(port string, p *plan.Plan, stderr io.Writer) (*live.Report, err
 type outputs struct {
 	earlierLogs earlierLogs
 
-	sink        report.Sink // nil if there are no outputs
-	files       *output.Recorder
-	checkpoints *output.Checkpointer
-	partial     *partialWriter // only with --segment
-	metrics     *live.Metrics
-	server      *live.Server
-	pusher      *live.Pusher
-	code        plan.ExitCode
+	list    []openOutput
+	sinks   output.Tee
+	partial *partialWriter // only with --segment
+	code    plan.ExitCode
 
-	opts     runOptions
-	note     func(string)
-	begun    bool  // the files have replaced those of an earlier run
-	beginErr error // why they could not
+	opts  runOptions
+	note  func(string)
+	begun bool // the files have replaced those of an earlier run
+}
+
+type openOutput struct {
+	output.Output
+	// incomplete says what an error of the output means, which then fails the run. It is empty for metrics, since the
+	// report has them too.
+	incomplete string
+}
+
+const filesIncomplete = "the files written during the run are incomplete"
+
+func (o *outputs) add(out output.Output, incomplete string) {
+	o.list = append(o.list, openOutput{out, incomplete})
+	if sink, ok := out.(report.Sink); ok {
+		o.sinks = append(o.sinks, sink)
+	}
 }
 
 // openOutputs opens the requested outputs before the run, so that errors surface early. It leaves the files of an
 // earlier run alone: see begin.
-func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, err error) {
+func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (*outputs, error) {
 	o := &outputs{opts: opts, note: note}
-	var tee output.Tee
-	defer func() {
-		if err != nil {
-			o.close(io.Discard) // report the original error
-		}
-	}()
-	if opts.Out != "" {
-		if err := output.PrepareDir(opts.Out); err != nil {
-			return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
-		}
-		o.files = output.NewRecorder(p)
-		tee = append(tee, o.files)
-		o.checkpoints = output.NewCheckpointer(opts.Out, func(err error) {
-			note("cannot save the partial results: " + describeFileError(err) + "; the run continues")
-		})
-		if opts.Segment.Of > 0 {
-			if o.partial, err = createPartial(opts.Out); err != nil {
-				return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
-			}
-		}
+	err := o.openFiles(p)
+	if err != nil {
+		err = fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
+	} else {
+		err = o.openExporter(p)
 	}
-	if opts.Live != (liveOptions{}) {
-		metrics := live.NewMetrics(p, programVersion())
-		tee, o.metrics = append(tee, metrics), metrics
-		if opts.Live.Prometheus != "" {
-			if o.server, err = live.Serve(opts.Live.Prometheus, metrics); err != nil {
-				return nil, fmt.Errorf("--prometheus %s: %w: want a free local host:port, for example :9100", opts.Live.Prometheus, err)
-			}
-			if !opts.Quiet {
-				note(fmt.Sprintf("metrics at http://%s/metrics", o.server.Addr))
-			}
-		}
-		if opts.Live.RemoteWrite != "" {
-			o.pusher, err = live.NewPusher(opts.Live.RemoteWrite, metrics,
-				func(err error) { note(fmt.Sprintf("remote write: %v; the run continues", err)) })
-			if err != nil {
-				return nil, fmt.Errorf("--remote-write: %w", err)
-			}
-		}
-	}
-	if len(tee) > 0 {
-		o.sink = tee
+	if err != nil {
+		o.close(io.Discard) // The caller reports the original error.
+		return nil, err
 	}
 	return o, nil
+}
+
+func (o *outputs) openFiles(p *plan.Plan) error {
+	if o.opts.Out == "" {
+		return nil
+	}
+	dir, err := output.OpenDir(o.opts.Out, p, func(err error) {
+		o.note("cannot save the partial results: " + describeFileError(err) + "; the run continues")
+	})
+	if err != nil {
+		return err
+	}
+	o.add(dir, filesIncomplete)
+
+	if o.opts.Segment.Of > 0 {
+		if o.partial, err = createPartial(o.opts.Out); err != nil {
+			return err
+		}
+		o.add(o.partial, partialFile+" is incomplete, so this segment cannot be merged")
+	}
+	return nil
+}
+
+func (o *outputs) openExporter(p *plan.Plan) (err error) {
+	opts := o.opts.Live
+	if opts == (liveOptions{}) {
+		return nil
+	}
+	e := &live.Exporter{Metrics: live.NewMetrics(p, programVersion())}
+	o.add(e, "")
+
+	if opts.Prometheus != "" {
+		if e.Server, err = live.Serve(opts.Prometheus, e.Metrics); err != nil {
+			return fmt.Errorf("--prometheus %s: %w: want a free local host:port, for example :9100", opts.Prometheus, err)
+		}
+		if !o.opts.Quiet {
+			o.note(fmt.Sprintf("metrics at http://%s/metrics", e.Server.Addr))
+		}
+	}
+	if opts.RemoteWrite != "" {
+		e.Pusher, err = live.NewPusher(opts.RemoteWrite, e.Metrics,
+			func(err error) { o.note(fmt.Sprintf("remote write: %v; the run continues", err)) })
+		if err != nil {
+			return fmt.Errorf("--remote-write: %w", err)
+		}
+	}
+	return nil
 }
 
 // begin replaces the results of an earlier run with this run's files. It is called once the run can no longer be refused,
@@ -116,54 +142,40 @@ func (o *outputs) begin() {
 		return
 	}
 	o.begun = true
+
+	var err error
 	o.earlierLogs.discard()
 	if o.opts.RemoveEarlier != nil {
-		o.beginErr = o.opts.RemoveEarlier()
+		err = o.opts.RemoveEarlier()
 	}
-	if o.files != nil {
-		o.beginErr = errors.Join(o.beginErr, o.files.Open(o.opts.Out))
+	for _, out := range o.list {
+		err = errors.Join(err, out.Start())
 	}
-	if o.partial != nil {
-		o.beginErr = errors.Join(o.beginErr, o.partial.keep())
-	}
-	if o.beginErr != nil {
-		o.note("cannot write the results: " + describeFileError(o.beginErr) + "; the run continues")
+	if err != nil {
+		o.code = plan.ExitInternal
+		o.note("cannot write the results: " + describeFileError(err) + "; the run continues")
 	}
 }
 
-// close closes all outputs and reports their errors. An incomplete file fails the run; undelivered metrics do not,
-// since the report has them. It is idempotent.
+func (o *outputs) update(res *report.Results) {
+	for _, out := range o.list {
+		out.Update(res)
+	}
+}
+
+// close closes all outputs and reports their errors. It is idempotent.
 func (o *outputs) close(stderr io.Writer) plan.ExitCode {
-	if o.checkpoints != nil {
-		o.checkpoints.Close()
-		o.checkpoints = nil
-	}
-	if o.pusher != nil {
-		if err := o.pusher.Close(); err != nil {
+	for _, out := range slices.Backward(o.list) {
+		switch err := out.Close(); {
+		case err == nil:
+		case out.incomplete == "":
 			output.Printf(stderr, "loadscript: %v\n", err)
-		}
-		o.pusher = nil
-	}
-	if o.server != nil {
-		if err := o.server.Close(); err != nil {
-			output.Printf(stderr, "loadscript: stop metrics server: %v\n", err)
-		}
-		o.server = nil
-	}
-	if o.partial != nil {
-		if err := o.partial.close(); err != nil {
-			output.Printf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", partialFile, describeFileError(err))
+		default:
+			output.Printf(stderr, "loadscript: %s: %s\n", out.incomplete, describeFileError(err))
 			o.code = plan.ExitInternal
 		}
-		o.partial = nil
 	}
-	if o.files != nil {
-		if err := errors.Join(o.beginErr, o.files.Close()); err != nil {
-			output.Printf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
-			o.code = plan.ExitInternal
-		}
-		o.files = nil
-	}
+	o.list = nil
 	return o.code
 }
 

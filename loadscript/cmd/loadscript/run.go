@@ -115,7 +115,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	if out.partial != nil {
 		options.Segment.Partial = out.partial
 	}
-	options.Sink, options.Prepared = out.sink, out.begin
+	if len(out.sinks) > 0 {
+		options.Sink = out.sinks
+	}
+	options.Prepared = out.begin
 	preflight := checks.Quick(ctx) // before the cluster adds its own load
 	var c *cluster.Cluster
 	if len(opts.Brokers) == 0 {
@@ -147,13 +150,10 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
 		res.ClientProperties = opts.Properties
 	}
-	if out.checkpoints != nil {
+	if opts.Out != "" {
 		options.Checkpoint = func(res *report.Results) {
-			out.metrics.SetResults(res)
 			describe(res)
-			if out.begun {
-				out.checkpoints.Save(res)
-			}
+			out.update(res)
 			opts.LiveReport.Publish(res)
 		}
 		options.FrequentCheckpoints = opts.LiveReport != nil
@@ -186,9 +186,9 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	describe(res)
 	res.WarnOfBusyMachine()
-	out.metrics.SetResults(res)
+	out.update(res)
 	if code := out.close(opts.Stderr); code != plan.ExitPass {
-		res.Verdict.Fail(code, "the files written during the run are incomplete")
+		res.Verdict.Fail(code, filesIncomplete)
 		return res, code
 	}
 	return res, plan.ExitPass

@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
+	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // segmentFlags holds --segment and its related flags.
@@ -77,7 +78,7 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 	return g, runID, nil
 }
 
-// partialWriter writes partialFile, under a temporary name until keep. close returns any write error.
+// partialWriter writes partialFile, under a temporary name until Start. close returns any write error.
 type partialWriter struct {
 	file *os.File
 	zip  *gzip.Writer
@@ -93,13 +94,17 @@ func createPartial(dir string) (*partialWriter, error) {
 
 func (p *partialWriter) Write(b []byte) (int, error) { return p.zip.Write(b) }
 
-// keep replaces the file of an earlier run.
-func (p *partialWriter) keep() error {
+// Update implements output.Output. The runner writes the partial results itself.
+func (*partialWriter) Update(*report.Results) {}
+
+// Start implements output.Output. It replaces the file of an earlier run.
+func (p *partialWriter) Start() error {
 	return errors.Join(p.file.Chmod(0o644), os.Rename(p.file.Name(), filepath.Join(filepath.Dir(p.file.Name()), partialFile)))
 }
 
-func (p *partialWriter) close() error {
-	_ = os.Remove(p.file.Name()) // gone after keep
+// Close implements output.Output.
+func (p *partialWriter) Close() error {
+	_ = os.Remove(p.file.Name()) // gone after Start
 	return errors.Join(p.zip.Close(), p.file.Close())
 }
 

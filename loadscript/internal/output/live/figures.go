@@ -38,11 +38,8 @@ func (s *scenario) figures(out chan<- prometheus.Metric) {
 	}
 }
 
-// SetResults exports the figures and the checks of a checkpoint or of the final results. A nil Metrics ignores them.
+// SetResults exports the figures and the checks of a checkpoint or of the final results.
 func (m *Metrics) SetResults(r *report.Results) {
-	if m == nil {
-		return
-	}
 	var list []prometheus.Metric
 	for i := range r.Scenarios {
 		s := &r.Scenarios[i]
