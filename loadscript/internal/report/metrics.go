@@ -214,6 +214,7 @@ func IfKnown(v float64) float64 {
 	return v
 }
 
+// PerSecond converts a count within a row to a rate.
 func PerSecond(r *Second, n float64) float64 {
 	if r.WidthNs <= 0 {
 		return -1
