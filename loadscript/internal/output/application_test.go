@@ -8,7 +8,7 @@ import (
 )
 
 func TestRepeatedIDsQualifyShortVerdicts(t *testing.T) {
-	s := report.Scenario{Name: "app", Ran: true, Warnings: []report.Warning{{report.NotChecked, report.CheckNewIDs, "use gen.uuid()"}}}
+	s := report.Scenario{Name: "app", Ran: true, Warnings: []report.Warning{{Kind: report.NotChecked, Check: report.CheckNewIDs, Text: "use gen.uuid()"}}}
 	r := &report.Results{Scenarios: []report.Scenario{s, s}}
 	r.Verdict.Pass = true
 	var brief, overview strings.Builder

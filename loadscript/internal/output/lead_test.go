@@ -33,7 +33,7 @@ func TestPageLeadsWithWhatTheRunWasAbout(t *testing.T) {
 		}, card{"Peak lag", "2,367", "records, in billing; 5 at the end", "bad"}, "lag"},
 		"catch-up": {func(s *report.Scenario) {
 			s.Config.Consume = []plan.Consume{{Group: "slow"}}
-			s.CatchUps = []report.CatchUp{{"group slow", 20000, 0, int64(4 * time.Second)}, {"group fast", 20000, 0, int64(time.Second)}}
+			s.CatchUps = []report.CatchUp{{Consumer: "group slow", Backlog: 20000, Left: 0, TookNs: int64(4 * time.Second)}, {Consumer: "group fast", Backlog: 20000, Left: 0, TookNs: int64(time.Second)}}
 		}, card{"Catch-up rate", report.FormatRate(5000), "group slow read 20,000 records in 4.00 s", ""}, "lag"},
 	} {
 		r := sample(name, 1, 10)

@@ -428,10 +428,10 @@ func add(r *report.Second, next *report.Second) {
 // worst returns the higher of each percentile and the lower sample count.
 func worst(a, b report.Quantiles) report.Quantiles {
 	if a.N == 0 || b.N == 0 {
-		return report.Quantiles{a.N + b.N, a.P50Ns + b.P50Ns, a.P90Ns + b.P90Ns, a.P99Ns + b.P99Ns, a.P999Ns + b.P999Ns, a.MaxNs + b.MaxNs}
+		return report.Quantiles{N: a.N + b.N, P50Ns: a.P50Ns + b.P50Ns, P90Ns: a.P90Ns + b.P90Ns, P99Ns: a.P99Ns + b.P99Ns, P999Ns: a.P999Ns + b.P999Ns, MaxNs: a.MaxNs + b.MaxNs}
 	}
 	return report.Quantiles{
-		min(a.N, b.N), max(a.P50Ns, b.P50Ns), max(a.P90Ns, b.P90Ns), max(a.P99Ns, b.P99Ns), max(a.P999Ns, b.P999Ns), max(a.MaxNs, b.MaxNs),
+		N: min(a.N, b.N), P50Ns: max(a.P50Ns, b.P50Ns), P90Ns: max(a.P90Ns, b.P90Ns), P99Ns: max(a.P99Ns, b.P99Ns), P999Ns: max(a.P999Ns, b.P999Ns), MaxNs: max(a.MaxNs, b.MaxNs),
 	}
 }
 

@@ -89,7 +89,7 @@ func sampleCurve(metric, stage string, h *hist.Histogram) report.Curve {
 		if p.Quantile < 1 {
 			x = 1 / (1 - p.Quantile)
 		}
-		c.Points = append(c.Points, report.CurvePoint{x, int64(p.Value)})
+		c.Points = append(c.Points, report.CurvePoint{Inverse: x, ValueNs: int64(p.Value)})
 	}
 	return c
 }
