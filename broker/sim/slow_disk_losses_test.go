@@ -52,14 +52,17 @@ var slowDiskLosses = []loss{
 		s.write(1)
 	}},
 	{"the leader of a new partition crashes before any follower has a record", 1, 0, func(s *scenario) {
+		s.wait(time.Second) // for the leader's mark
 		s.stop(s.b, s.c)
-		s.wait(100 * time.Millisecond) // for the leader's mark
 		s.writeLocal(s.a)
 		s.a.pauseDisk(time.Minute)
 		s.awaitISR(s.a)
 		s.stop(s.a)
-		s.b.logs["t-0"].marked, s.c.logs["t-0"].marked = false, false // They had not written theirs yet.
-		s.start(s.a, s.b, s.c)
+		s.awaitOffline()
+		s.b.logs["t-0"].holding, s.c.logs["t-0"].holding = holding{}, holding{} // They had not written their marks yet.
+		s.start(s.a)
+		s.until("it waits", func() bool { return s.covered[crashedWaits] > 0 })
+		s.start(s.b, s.c)
 		s.write(1)
 	}},
 	{"a disk pauses while one of four replicas is outside the ISR", 2, 0, func(s *scenario) {
