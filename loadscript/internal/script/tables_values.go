@@ -71,7 +71,8 @@ var valueTables = []*Builtin{
 			{Name: "json", Type: typeBool, Default: starlark.False,
 				Doc: "convert each row of a table to a JSON object, with a field for each column of the header", Example: "False"},
 			{Name: "types", Type: optional(typeColumnTypes), Default: starlark.None,
-				Doc: `with json: "string", "number", "bool" or "omit" by column; by default, a column is a number or a bool if all its cells are, and otherwise a string`}},
+				Doc: `with json: "string", "number", "bool" or "omit" by column; by default, a column is a number or a bool if all its cells are, and otherwise a string; ` +
+					`in a semicolon-separated file, a "number" column may have decimal commas`}},
 	},
 	{
 		Name: "gen.custom", Since: since, Max: 1, Returns: forValue, build: buildCustom,

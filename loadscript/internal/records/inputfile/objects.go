@@ -17,6 +17,8 @@ const (
 	numberColumn = "number"
 	boolColumn   = "bool"
 	omitColumn   = "omit"
+	// commaColumn is a numberColumn with decimal commas, in which points separate thousands. Only Table.types chooses it.
+	commaColumn = "number with a decimal comma"
 )
 
 // ColumnTypes lists the types that Table.Objects accepts.
@@ -26,6 +28,18 @@ var ColumnTypes = []string{stringColumn, numberColumn, boolColumn, omitColumn}
 func isNumber(cell string) bool {
 	cell = strings.TrimSpace(cell)
 	return cell != "" && strings.TrimLeft(cell, "0123456789+-.eE") == "" && json.Valid([]byte(cell))
+}
+
+var commaNumber = regexp.MustCompile(`^-?(\d+|\d{1,3}(\.\d{3})+)(,\d+)?([eE][-+]?\d+)?$`)
+
+// withDecimalPoint returns a cell of a commaColumn as a JSON number, or "" if it is none.
+func withDecimalPoint(cell string) string {
+	cell = strings.TrimSpace(cell)
+	number := strings.Replace(strings.ReplaceAll(cell, ".", ""), ",", ".", 1)
+	if !commaNumber.MatchString(cell) || !isNumber(number) {
+		return ""
+	}
+	return number
 }
 
 // typeOf returns the narrowest type of a cell, or "" if it is empty.
@@ -88,6 +102,12 @@ func (t *Table) objects(byName map[string]string, limit int) (list [][]byte, err
 				object.WriteString("null")
 			case typeOf(text) == types[i]:
 				object.WriteString(strings.ToLower(strings.TrimSpace(text)))
+			case types[i] == commaColumn:
+				number := withDecimalPoint(text)
+				if number == "" {
+					return fmt.Errorf("line %d has %.40q in column %.60q, whose other numbers are written like 1.234,5", line, text, name)
+				}
+				object.WriteString(number)
 			default:
 				return fmt.Errorf("line %d has %.40q in column %.60q, which is not a %s as JSON writes it", line, text, name, types[i])
 			}
@@ -136,11 +156,19 @@ func (t *Table) types(chosen map[string]string) map[string]string {
 	types := map[string]string{}
 	for i, name := range t.names {
 		f := t.found[i]
-		if chosen[name] == "" && f.amounts && f.oddLine > 0 {
-			t.Notes = append(t.Notes, fmt.Sprintf(`column %.60q is sent as strings, because %.40q in line %d is not a number `+
-				`as JSON writes it; types = {%.60[1]q: "string"} confirms that`, name, f.odd, f.oddLine))
-		}
+		commas := f.commas && t.delimiter == ';'
 		types[name] = cmp.Or(chosen[name], f.kind, stringColumn)
+		if chosen[name] == numberColumn && commas {
+			types[name] = commaColumn
+		}
+		if chosen[name] == "" && f.amounts && f.oddLine > 0 {
+			note := fmt.Sprintf(`column %.60q is sent as strings, because %.40q in line %d is not a number `+
+				`as JSON writes it; types = {%.60[1]q: "string"} confirms that`, name, f.odd, f.oddLine)
+			if commas {
+				note += `, and "number" reads its decimal commas`
+			}
+			t.Notes = append(t.Notes, note)
+		}
 	}
 	return types
 }
@@ -149,6 +177,7 @@ func (t *Table) types(chosen map[string]string) map[string]string {
 type inference struct {
 	kind    string // the type that all non-empty cells have
 	amounts bool   // some cells are numbers, perhaps with a decimal comma or thousands separators
+	commas  bool   // some cells are numbers with a decimal comma
 	odd     string // the first cell that is neither a JSON number nor an ID of digits
 	oddLine int
 }
@@ -167,6 +196,7 @@ func (f *inference) add(line int, cell string) {
 		f.kind = stringColumn
 	}
 	f.amounts = f.amounts || kind == numberColumn || (cell[0] <= '9' && amount.MatchString(cell))
+	f.commas = f.commas || (strings.Contains(cell, ",") && withDecimalPoint(cell) != "")
 	if f.oddLine == 0 && kind != numberColumn && !digits.MatchString(cell) {
 		f.odd, f.oddLine = cell, line
 	}

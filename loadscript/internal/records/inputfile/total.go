@@ -52,7 +52,9 @@ func (t *Table) DropTotal() {
 
 // looseNumber reads a number as JSON writes it, or with a decimal comma.
 func looseNumber(cell string) (float64, bool) {
-	cell = strings.Replace(strings.TrimSpace(cell), ",", ".", 1)
-	n, err := strconv.ParseFloat(cell, 64)
+	if strings.Contains(cell, ",") {
+		cell = withDecimalPoint(cell)
+	}
+	n, err := strconv.ParseFloat(strings.TrimSpace(cell), 64)
 	return n, err == nil && isNumber(cell)
 }
