@@ -79,7 +79,8 @@ func (v Value) FixedPerEntity() bool {
 	if v.Entity != 0 || v.Kind == ValueConst {
 		return true
 	}
-	return slices.Contains([]string{ValueJSON, ValueTemplate, ValueField, ValueBinary, ValueEncoded}, v.Kind) &&
+	composed := v.ChoosesRows() || slices.Contains([]string{ValueJSON, ValueTemplate, ValueField, ValueBinary, ValueEncoded}, v.Kind)
+	return composed &&
 		!slices.ContainsFunc(v.Fields, func(f Field) bool { return !f.Value.FixedPerEntity() }) &&
 		!slices.ContainsFunc(v.List, func(e Value) bool { return !e.FixedPerEntity() })
 }

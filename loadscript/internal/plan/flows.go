@@ -146,15 +146,13 @@ func (s *Scenario) SendsRowsOnce(i int) bool {
 	return records > 0 && records < 2*float64(rows)
 }
 
-// rows returns the length of the longest list of values in the tree.
-func (v *Value) rows() int {
-	n := v.Rows()
-	for i := range v.Fields {
-		n = max(n, v.Fields[i].Value.rows())
-	}
-	for i := range v.List {
-		n = max(n, v.List[i].rows())
-	}
+// rows returns the length of the longest list of values that the tree sends in turn.
+func (v *Value) rows() (n int) {
+	v.Walk(func(v *Value) {
+		if !v.ChoosesRows() {
+			n = max(n, v.Rows())
+		}
+	})
 	return n
 }
 
@@ -189,7 +187,7 @@ func (p *Produce) OrdersRows() bool {
 
 // hasRows reports whether the tree has a list of values whose order the user chose.
 func (v *Value) hasRows() (found bool) {
-	v.Walk(func(v *Value) { found = found || (v.Rows() > 1 && !v.Samples) })
+	v.Walk(func(v *Value) { found = found || (v.Rows() > 1 && !v.Samples && !v.ChoosesRows()) })
 	return found
 }
 

@@ -221,7 +221,7 @@ type Value struct {
 	Sizes        *Sizes  `json:"sizes,omitempty"`  // nil: every value has Size
 	Compressible float64 `json:"compressible"`     // bytes: the compressible fraction
 	Fields       []Field `json:"fields,omitempty"` // json: an object's members in script order
-	List         []Value `json:"list,omitempty"`   // json: array elements; pick: the choices
+	List         []Value `json:"list,omitempty"`   // json: array elements; pick: the choices; pool: see ChoosesRows
 	// template: text with {{0}}, {{1}} … for List's values; const: JSON, with strings unquoted outside json;
 	// now: the format, or empty for RFC 3339
 	Text string   `json:"text,omitempty"`
@@ -246,6 +246,8 @@ type Value struct {
 	Link int `json:"link,omitempty"`
 	// Entity numbers the values that are drawn once per entity of a lifecycle, from 1. Such a value is also Shared.
 	Entity int `json:"entity,omitempty"`
+	// PerItem holds the Shared numbers of the values that a list draws again for each of its items.
+	PerItem []int `json:"per_item,omitempty"`
 	// PerScenario is the distance between the starts of a sequence in successive scenarios. The script adds it to Lo.
 	PerScenario int64 `json:"-"`
 	// Samples marks a pool of random values, whose order means nothing.

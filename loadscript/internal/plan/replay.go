@@ -127,6 +127,9 @@ func (v *Value) Rows() int {
 	return len(v.Pool)
 }
 
+// ChoosesRows reports whether the value is a pool whose List[0] generates the number of each row, from 0.
+func (v *Value) ChoosesRows() bool { return v.Kind == ValuePool && len(v.List) > 0 }
+
 // checkScalable refuses to scale a plan whose stages only describe the pace of a capture.
 func (p *Plan) checkScalable() error {
 	for i := range p.Scenarios {

@@ -87,7 +87,7 @@ func init() {
 		// An array of Lo to Hi values of List[0].
 		ValueList:     {traits: Random | Selective, size: listSize, check: checkList, example: "gen.list(gen.int(1, 9), min = 1, max = 5)"},
 		ValueTemplate: {traits: Textual | Structured, size: templateSize},
-		// The values of Pool in turn: a file's records, or values that were computed before the run.
+		// The values of Pool, in turn or as List[0] chooses them: a file's records, or values that were computed before the run.
 		ValuePool: {traits: Fresh | Structured, textual: func(v Value) bool { return !v.Documents }, check: checkPool},
 		// The integers from Lo.
 		ValueSeq:   {traits: Scalar | Fresh | Predefined, size: about(8)},

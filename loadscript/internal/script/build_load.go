@@ -169,6 +169,8 @@ var typeRecordCount = &argType{name: "count", want: typeCount.want, example: typ
 	if rows.Kind != plan.ValuePool {
 		c.reject(problem{off: -1, msg: g.table.Name + "(…) has no rows to count: pass a number, or the result of gen.file or gen.custom",
 			example: `row = gen.file("users.csv", json = True), and then executor = records(row)`})
+	} else if rows.ChoosesRows() {
+		c.reject(problem{off: -1, msg: "a chosen row is not sent exactly once: pass a number", example: "executor = records(1000)"})
 	}
 	return units.Count(rows.Rows())
 }}

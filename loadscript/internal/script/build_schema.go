@@ -356,7 +356,7 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 		if rows > n || source.Kind == plan.ValuePool {
 			n = rows
 		}
-		isFile := source.Kind == plan.ValuePool && n == len(source.Pool)
+		isFile := source.Kind == plan.ValuePool && n == len(source.Pool) && !source.ChoosesRows()
 		pooled = isFile || !source.Contains(plan.ValueKinds(plan.Fresh)...)
 	}
 	var pool [][]byte

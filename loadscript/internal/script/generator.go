@@ -20,7 +20,7 @@ import (
 
 // generator is the result of a gen.… built-in, or a key distribution. Its values exist only during the run, so it keeps a script from
 // mistaking it for one of them. A generator of JSON objects is also a mapping from their field names to generators:
-// row["name"], dict(row, id = gen.uuid()).
+// row["name"], dict(row, id = gen.uuid()). A file maps a distribution to one of its rows: products[keys.zipf(500)].
 type generator struct {
 	*built
 	s        *session
@@ -31,6 +31,8 @@ type generator struct {
 
 	names   []string       // of the fields of its samples, in order; nil until they are needed
 	lengths map[string]int // mean length of each
+	// rows holds the results of row, so that products[k]["sku"] and products[k]["price"] are columns of one row.
+	rows map[*generator]*generator
 }
 
 var (
@@ -115,8 +117,15 @@ func sampledRows(v *plan.Value) int {
 	return min(v.Rows(), defaultSamples, max(maxPoolBytes/v.Size, 1))
 }
 
-// Get returns a generator of one field of the values.
+// Get returns a generator of one field of the values, or of the rows that another generator chooses.
 func (g *generator) Get(key starlark.Value) (starlark.Value, bool, error) {
+	if isBroken(key) {
+		return key, true, nil
+	}
+	if index, chooses := key.(*generator); chooses {
+		row, err := g.row(index)
+		return row, err == nil, err
+	}
 	name, isString := starlark.AsString(key)
 	names := g.fields()
 	switch {

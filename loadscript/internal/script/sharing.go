@@ -10,7 +10,8 @@ import (
 )
 
 // A generator is drawn once per record if gen.shared made it, or if the record uses one of its fields. The latter is
-// known only when the record is complete, so values carry their origin until their flow links them.
+// known only when the record is complete, so values carry their origin until their flow links them. If only the items
+// of a list use such a generator, each item draws it once.
 
 func buildShared(c *call) (any, error) {
 	v := arg[plan.Value](c, "value")
@@ -27,7 +28,10 @@ func buildShared(c *call) (any, error) {
 func (c *call) link(p *plan.Produce) {
 	p.Headers = slices.Clone(p.Headers)
 	record := p.Generators()
-	c.s.share(record)
+	for _, list := range c.s.share(record) {
+		c.s.note(c.s.generators[list.Origin-1].pos, "all items of this list get the same row, because the record also uses that row "+
+			"outside the list: give the items a gen.file(…) or a choice of their own, or wrap the row in gen.shared(…) to confirm that")
+	}
 	c.s.markLinks(p)
 	c.noteIndependentUses(record)
 	c.noteStrayPlaceholders(record)
@@ -53,8 +57,11 @@ func (s *session) markLinks(p *plan.Produce) {
 		if v.Origin == 0 || !s.generators[v.Origin-1].shared {
 			return
 		}
+		// What a list draws for each item needs no link, because it takes its random numbers from the linked value around it.
+		var perItem []int
 		v.Walk(func(v *plan.Value) {
-			if v.Shared != 0 {
+			perItem = append(perItem, v.PerItem...)
+			if v.Shared != 0 && !slices.Contains(perItem, v.Shared) {
 				v.Link = s.generators[v.Origin-1].link
 			}
 		})
@@ -114,27 +121,83 @@ func picksEncoded(v plan.Value) bool {
 	return v.Kind == plan.ValuePick && slices.ContainsFunc(v.List, func(e plan.Value) bool { return e.Kind == plan.ValueEncoded || picksEncoded(e) })
 }
 
-// share replaces the generators of a record by copies in which the shared values are numbered.
-func (s *session) share(record []*plan.Value) {
-	numbers := map[int]int{} // by origin
-	add := func(origin int) {
-		if origin != 0 && numbers[origin] == 0 {
-			numbers[origin] = len(numbers) + 1
-		}
-	}
+// share replaces the generators of a record by copies in which the shared values are numbered. It returns the lists whose
+// items repeat a row of the record, although the script has not asked for that with gen.shared.
+func (s *session) share(record []*plan.Value) (repeating []*plan.Value) {
+	n := numbering{origins: map[int]bool{}, done: map[*plan.Value]bool{}}
+	roots := slices.Clone(record)
 	for _, v := range record {
 		v.Walk(func(v *plan.Value) {
 			v.Fields, v.List = slices.Clone(v.Fields), slices.Clone(v.List)
 			if v.Kind == plan.ValueField {
-				add(v.List[0].Origin)
-			} else if v.Origin != 0 && s.generators[v.Origin-1].shared {
-				add(v.Origin)
+				n.origins[v.List[0].Origin] = true
+			}
+			// A gen.shared belongs to the record, even inside a list.
+			if v.Origin != 0 && s.generators[v.Origin-1].shared {
+				roots = append(roots, v)
+				n.origins[v.Origin] = n.origins[v.Origin] || v.Kind != plan.ValueField
 			}
 		})
 	}
-	for _, v := range record {
-		v.Walk(func(v *plan.Value) { v.Shared = numbers[v.Origin] })
+	ofRecord, lists := n.scope(roots, map[int]int{})
+
+	for _, list := range lists {
+		if s.usesRow(list.List[0], ofRecord) {
+			repeating = append(repeating, list)
+		}
 	}
+	return repeating
+}
+
+// usesRow reports whether v contains a row that has one of the Shared numbers, outside any gen.shared.
+func (s *session) usesRow(v plan.Value, numbers []int) bool {
+	if v.Origin != 0 && s.generators[v.Origin-1].shared {
+		return false
+	}
+	return (v.Kind == plan.ValuePool && slices.Contains(numbers, v.Shared)) ||
+		slices.ContainsFunc(v.Fields, func(f plan.Field) bool { return s.usesRow(f.Value, numbers) }) ||
+		slices.ContainsFunc(v.List, func(e plan.Value) bool { return s.usesRow(e, numbers) })
+}
+
+// numbering sets plan.Value.Shared in one record. The record and the item of each list are nested scopes, and a shared
+// value belongs to the outermost one that uses it.
+type numbering struct {
+	origins map[int]bool // of the shared values
+	done    map[*plan.Value]bool
+	count   int
+}
+
+// scope numbers the roots of a scope and all within them. numbers holds those of the enclosing scopes by origin, and is
+// modified. It returns the scope's own numbers and lists.
+func (n *numbering) scope(roots []*plan.Value, numbers map[int]int) (own []int, lists []*plan.Value) {
+	var visit func(v *plan.Value)
+	visit = func(v *plan.Value) {
+		if n.done[v] {
+			return
+		}
+		if v.Origin != 0 && n.origins[v.Origin] && numbers[v.Origin] == 0 {
+			n.count++
+			numbers[v.Origin], own = n.count, append(own, n.count)
+		}
+		v.Shared, n.done[v] = numbers[v.Origin], true
+		if v.Kind == plan.ValueList {
+			lists = append(lists, v)
+			return
+		}
+		for i := range v.Fields {
+			visit(&v.Fields[i].Value)
+		}
+		for i := range v.List {
+			visit(&v.List[i])
+		}
+	}
+	for _, v := range roots {
+		visit(v)
+	}
+	for _, list := range lists {
+		list.PerItem, _ = n.scope([]*plan.Value{&list.List[0]}, maps.Clone(numbers))
+	}
+	return own, lists
 }
 
 // withSharing returns v as it would be in a record of its own.

@@ -56,6 +56,7 @@ var valueTables = []*Builtin{
 	{
 		Name: "gen.file", Since: since, Max: 1, Returns: forValue, build: buildFile,
 		Doc: `Cycles through the records of a file. Inside JSON, they are strings unless all are JSON objects or arrays; rows["name"] is a field of the current one. ` +
+			"rows[keys.zipf(500)] chooses among the first 500 records instead, by any of keys.… or by gen.int. " +
 			"Records are its non-empty lines, the array elements or documents of a multi-line JSON file (each compacted to one line), " +
 			"or the rows of a .csv or .tsv file. UTF-16 with a byte-order mark and gzip are supported. Binary records are length-prefixed, or are the files of a directory. The file must be under the script's directory or a path of --allow-read. Above 64MiB (32MiB with json = True) or a million records, it is streamed.",
 		Example: `gen.file("lib/orders.ndjson")`,
@@ -225,7 +226,8 @@ var valueTables = []*Builtin{
 		Name: "gen.list", Since: since, Max: 2, Returns: forValue, build: buildList,
 		Doc: "A JSON array of a uniformly random length.", Example: `gen.list({"sku": gen.int(1, 999)}, min = 1, max = 5)`,
 		Params: []Param{
-			{Name: "item", Type: typeItem, Doc: "a generator, dict or constant, which is drawn for each item"},
+			{Name: "item", Type: typeItem,
+				Doc: "a generator, dict or constant, which is drawn for each item, as is a row whose fields only the items use"},
 			{Name: "min", Type: intRange(0, plan.MaxListItems), Doc: "fewest items", Example: "1"},
 			{Name: "max", Type: optional(intRange(0, plan.MaxListItems)), Default: starlark.None, Doc: "most items; None: min", Example: "5"},
 		},

@@ -68,6 +68,9 @@ func newKeys(k plan.Key, seed uint64, worker, workers int, record *scope) (*Keys
 	return g, nil
 }
 
+// keyPrefix precedes the number of a key in the text format.
+const keyPrefix = "key-"
+
 // MaxKeySize is the length in bytes of the longest numbered key. Other keys can be longer.
 const MaxKeySize = 24
 
@@ -89,7 +92,7 @@ func (g *Keys) Append(dst []byte, nowNs int64) (key []byte, ok bool) {
 	case "int64":
 		return appendBigEndian(dst, g.next(g.rng), 8), true
 	}
-	return strconv.AppendUint(append(dst, "key-"...), g.next(g.rng), 10), true
+	return strconv.AppendUint(append(dst, keyPrefix...), g.next(g.rng), 10), true
 }
 
 // Generator returns the generator of the keys, or nil if they come from a key distribution.
@@ -136,7 +139,7 @@ func (c compiler) numberedKey(v plan.Value) (part, error) {
 		keys.counter, keys.step = lastOfSequence(0)-c.worker, -c.workers
 	}
 	if v.Is(plan.Textual) {
-		return numberedKey{keys, "key-"}, nil
+		return numberedKey{keys, keyPrefix}, nil
 	}
 	return numberedKey{keys, ""}, nil
 }

@@ -314,6 +314,10 @@ func (c compiler) pool(v plan.Value, as rendering) (part, error) {
 		}
 	}
 	n := uint64(len(lines))
+	if v.ChoosesRows() {
+		index, err := c.plain(v.List[0])
+		return &chosenRow{pool{lines: lines, tombstones: as == asTopLevel}, index}, err
+	}
 	if c.backwards {
 		return &pool{lines: lines, next: n - 1 - c.worker%n, step: n - c.workers%n, tombstones: as == asTopLevel}, nil
 	}
@@ -398,10 +402,27 @@ func (p *pool) append(g *Values, dst []byte) []byte {
 	return append(dst, line...)
 }
 
+// chosenRow is a pool whose next line is the one that index numbers, as 7 or as key-7.
+type chosenRow struct {
+	pool
+	index part
+}
+
+func (p *chosenRow) append(g *Values, dst []byte) []byte {
+	start, number := len(dst), uint64(0)
+	dst = p.index.append(g, dst)
+	for _, digit := range bytes.TrimPrefix(dst[start:], []byte(keyPrefix)) {
+		number = 10*number + uint64(digit-'0')
+	}
+	p.next = number % uint64(len(p.lines))
+	return p.pool.append(g, dst[:start])
+}
+
 // array is a JSON array of least to least + spread items.
 type array struct {
 	item          part
 	least, spread int
+	perItem       []*cell
 }
 
 func (c compiler) array(v plan.Value) (part, error) {
@@ -409,7 +430,14 @@ func (c compiler) array(v plan.Value) (part, error) {
 		return nil, fmt.Errorf("gen: a list cannot have from %d to %d items", v.Lo, v.Hi)
 	}
 	item, err := c.json(v.List[0])
-	return array{item, int(v.Lo), int(v.Hi - v.Lo)}, err
+	p := array{item: item, least: int(v.Lo), spread: int(v.Hi - v.Lo)}
+	for _, number := range v.PerItem {
+		// A field of a field has a number, but reads the cell of the whole row.
+		if cell := c.scope.cells[number]; cell != nil {
+			p.perItem = append(p.perItem, cell)
+		}
+	}
+	return p, err
 }
 
 func (p array) append(g *Values, dst []byte) []byte {
@@ -417,6 +445,9 @@ func (p array) append(g *Values, dst []byte) []byte {
 	for i := range p.least + g.rng.IntN(p.spread+1) {
 		if i > 0 {
 			dst = append(dst, ',')
+		}
+		for _, cell := range p.perItem {
+			cell.record = 0 // No record has this number, so the next use draws the cell again.
 		}
 		dst = p.item.append(g, dst)
 	}
