@@ -459,7 +459,7 @@ func WriteBrief(w io.Writer, r *report.Results, dir string, color bool) error {
 func entitySummary(e report.Entities) string {
 	text := humanize.Count(e.Started-e.Unfinished) + " finished, " + humanize.Count(e.Unfinished) + " unfinished when the load ended"
 	if e.Abandoned > 0 {
-		text += ", " + humanize.Count(e.Abandoned) + " of them abandoned after an error or a dropped record"
+		text += ", " + humanize.Count(e.Abandoned) + " of them abandoned after an error, an abort or a dropped record"
 	}
 	return text
 }

@@ -79,11 +79,11 @@ func signed(d time.Duration) string {
 func (p *Produce) EventAge(start time.Time) time.Duration {
 	r := p.Replay
 	switch {
-	case r == nil && p.Timestamps == nil:
-		return 0
-	case r == nil:
+	case p.Timestamps != nil:
 		earliest, _ := p.Timestamps.Bounds()
 		return -earliest
+	case r == nil:
+		return 0
 	case r.Timestamps == "now" || r.OldestMs == 0:
 		return -r.Shift
 	case r.Timestamps == "shifted":

@@ -4,7 +4,7 @@ package report
 type Entities struct {
 	Started    int64 `json:"started"`
 	Unfinished int64 `json:"unfinished"` // their last step was not acknowledged
-	Abandoned  int64 `json:"abandoned"`  // the part of Unfinished that stopped at a dropped, failed or unknown record
+	Abandoned  int64 `json:"abandoned"`  // the part of Unfinished that stopped at a dropped, failed, aborted or unknown record
 }
 
 // Plus returns the sum of two counts.

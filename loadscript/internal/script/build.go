@@ -86,36 +86,6 @@ func (c *call) onTopics(f flow) flow {
 	return f
 }
 
-// producer returns a flow with the arguments that produce and replay have in common.
-func (c *call) producer() *plan.Produce {
-	return &plan.Produce{
-		Pos:         c.pos,
-		Producers:   arg[int](c, "producers"),
-		Weight:      arg[float64](c, "weight"),
-		Value:       plan.Value{Kind: plan.ValueBytes, Size: 1024},
-		Key:         arg[plan.Key](c, "key"),
-		Acks:        arg[string](c, "acks"),
-		Compression: arg[string](c, "compression"),
-		Linger:      time.Duration(arg[units.Dur](c, "linger")),
-		BatchBytes:  int(arg[units.Size](c, "batch")),
-		Headers:     arg[[]plan.Header](c, "headers"),
-		Transaction: arg[*plan.Txn](c, "transaction"),
-		ClientID:    arg[string](c, "client_id"),
-		Hash:        c.hash(),
-	}
-}
-
-const hashDoc = `the hash of the keys: "murmur2_random" as in the Java client, "consistent_random" as in librdkafka, ` +
-	`or "fnv1a_random" as in Sarama`
-
-// hash returns the call's partitioner, if that is a hash.
-func (c *call) hash() plan.Hash {
-	if name := arg[string](c, "partitioner"); slices.Contains(plan.HashChoices, name) {
-		return plan.Hash(name)
-	}
-	return ""
-}
-
 // defaultBatch is the batch size of a flow whose records fit into it.
 const defaultBatch = 1 << 20
 
@@ -130,14 +100,9 @@ func (c *call) completeProducer(p *plan.Produce) {
 
 func buildProduce(c *call) (any, error) {
 	p := c.producer()
-	p.Pinned, p.Partition = c.has("partition"), arg[int](c, "partition")
-	p.Timestamps = arg[*plan.Timestamps](c, "timestamp")
-	if p.Hash == "" {
-		p.Partitioner = arg[string](c, "partitioner")
-	}
-	if c.has("value") {
-		p.Value = arg[plan.Value](c, "value")
-		c.noteFileName("value", "for the records of that file, write gen.file(%s)")
+	p.Value, p.Weight = c.recordValue(), arg[float64](c, "weight")
+	if c.given[c.table.index("value")] == starlark.None && !c.has("key") {
+		c.s.note(c.argPos("value", -1), "value = None sends tombstones, which delete nothing without a key: omit value for 1KiB of random bytes")
 	}
 	c.completeProducer(p)
 	if c.has("rate") {

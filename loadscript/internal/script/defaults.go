@@ -17,6 +17,7 @@ func fallBack[T comparable](c *call, param string, field *T, value T) {
 // contradicts an argument.
 func (c *call) producerDefaults(p *plan.Produce) {
 	d := c.s.opts.Defaults
+	// The order of a lifecycle must not depend on a properties file.
 	needsAll := p.Step != nil || p.Transaction != nil || arg[bool](c, "idempotent")
 	if !needsAll {
 		fallBack(c, "acks", &p.Acks, d.Acks)

@@ -55,16 +55,12 @@ func buildDelays(c *call) (any, error) {
 	return d, nil
 }
 
-// step is a step(…) value, whose successors are still names.
+// step is a step(…) value. Its successors are still names, and its lifecycle supplies the arguments that it lacks.
 type step struct {
-	name    string
-	pos     plan.Pos
-	topic   plan.Topic
-	value   plan.Value
-	key     *plan.Key // nil: the lifecycle's
-	headers []plan.Header
-	after   plan.Delay
-	next    []successor
+	call
+	name  string
+	after plan.Delay
+	next  []successor
 }
 
 // successor is an entry of a step's next. An empty name ends the entity.
@@ -74,26 +70,37 @@ type successor struct {
 }
 
 func buildStep(c *call) (any, error) {
-	st := step{name: arg[string](c, "name"), pos: c.pos, topic: c.topic().Topic, value: arg[plan.Value](c, "value"),
-		headers: arg[[]plan.Header](c, "headers"), after: arg[plan.Delay](c, "after"), next: arg[[]successor](c, "next")}
-	c.noteFileName("value", "for the records of that file, write gen.file(%s)")
-	if c.has("key") {
-		st.key = new(c.entityKey())
-	}
+	st := step{call: *c, name: arg[string](c, "name"), after: arg[plan.Delay](c, "after"), next: arg[[]successor](c, "next")}
+	c.checkStepArguments()
 	if max(st.after.A, st.after.B) > plan.MaxDuration {
 		c.reject("after", "must be at most "+plan.FormatDuration(plan.MaxDuration), "", `after = "2s"`)
 	}
 	return st, nil
 }
 
-// entityKey returns the call's key, and rejects one that could differ between the records of an entity.
-func (c *call) entityKey() plan.Key {
+// checkStepArguments rejects the arguments of a step or a lifecycle that would lose the order of an entity's records.
+func (c *call) checkStepArguments() {
 	key := arg[plan.Key](c, "key")
-	if key.Value == nil || !key.Value.FixedPerEntity() {
+	if key.Kind != "" && (key.Value == nil || !key.Value.FixedPerEntity()) {
 		c.reject("key", "must be the same in all records of an entity: build it from the fields of gen.entity(…)", "",
 			`order = gen.entity({"id": gen.uuid()}), and then key = order["id"]`)
 	}
-	return key
+	if arg[string](c, "acks") == "0" {
+		c.reject("acks", `a step waits for the acknowledgement of the previous one, and "0" has none`, "", `acks = "1"`)
+	}
+}
+
+// inherit gives the step the key and the producer's arguments of its lifecycle, unless it sets them itself.
+func (st *step) inherit(lifecycle *call) {
+	// Several lifecycles may have the step.
+	st.given, st.values = slices.Clone(st.given), slices.Clone(st.values)
+	for i, p := range st.table.Params {
+		from := lifecycle.table.index(p.Name)
+		// A step's None is the default of produce(…), as in timestamp = None. But it must have a key.
+		if from >= 0 && (st.given[i] == nil || (p.Name == "key" && !st.has("key"))) {
+			st.given[i], st.values[i] = lifecycle.given[from], lifecycle.values[from]
+		}
+	}
 }
 
 func buildLifecycle(c *call) (any, error) {
@@ -105,23 +112,21 @@ func buildLifecycle(c *call) (any, error) {
 		c.reject("", fmt.Sprintf("needs 1 to %d steps", plan.MaxSteps), "", c.table.Example)
 		return nil, nil
 	}
-	key, graph := c.entityKey(), c.connectSteps(steps)
+	c.checkStepArguments()
+	graph := c.connectSteps(steps)
 	if len(c.problems) > 0 || c.broken {
 		return nil, nil
 	}
 
-	// Each step becomes a produce flow of its own, with the lifecycle's producer settings.
+	// Each step becomes a produce flow of its own.
 	flows := make([]plan.Produce, len(steps))
-	for i, st := range steps {
-		p := plan.Produce{
-			Topic: st.topic, Pos: st.pos, Step: graph[i], Value: st.value, Key: *cmp.Or(st.key, &key), Headers: st.headers,
-			Producers: arg[int](c, "producers"), Acks: "all", Compression: arg[string](c, "compression"),
-			Linger: time.Duration(arg[units.Dur](c, "linger")), BatchBytes: int(arg[units.Size](c, "batch")),
-			ClientID: arg[string](c, "client_id"), Hash: c.hash(),
-		}
+	for i := range steps {
+		st := &steps[i]
+		st.inherit(c)
+		p := st.producer()
+		p.Topic, p.Value, p.Step = st.topic().Topic, st.recordValue(), graph[i]
 		flows[i] = p.Clone()
 	}
-
 	// Only the first step has a rate: it begins the entities, and the others follow from it.
 	flows[0].Weight = arg[float64](c, "weight")
 	if c.has("rate") {
@@ -131,7 +136,10 @@ func buildLifecycle(c *call) (any, error) {
 	numberFields(flows)
 	c.checkStepKeys(flows)
 	for i := range flows {
-		c.completeStep(&flows[i])
+		// Problems with a step's records belong to the step(…).
+		steps[i].completeProducer(&flows[i])
+		steps[i].report(steps[i].problems)
+		c.broken = c.broken || len(steps[i].problems) > 0
 	}
 	return flow{steps: flows}, nil
 }
@@ -221,7 +229,7 @@ func numberFields(flows []plan.Produce) {
 	}
 }
 
-// checkStepKeys rejects different keys on one topic, which would spread an entity over its partitions.
+// checkStepKeys rejects different keys or partitioners on one topic, which would spread an entity over its partitions.
 func (c *call) checkStepKeys(flows []plan.Produce) {
 	text := func(p *plan.Produce) string {
 		data, _ := json.Marshal(p.Key) // cannot fail: plans are JSON
@@ -230,22 +238,21 @@ func (c *call) checkStepKeys(flows []plan.Produce) {
 	for i := range flows {
 		p := &flows[i]
 		first := &flows[slices.IndexFunc(flows, func(o plan.Produce) bool { return o.Topic.Name == p.Topic.Name })]
-		if text(p) != text(first) {
-			c.rejectStep(plan.Problem{Pos: p.Pos, Arg: "key", Message: fmt.Sprintf(
-				"%q and %q write to topic %q with different keys, so their order would be lost: give them the same key",
-				first.Step.Name, p.Step.Name, p.Topic.Name)})
+		var differs string
+		switch {
+		case text(p) != text(first):
+			differs = "key"
+		case p.Pinned != first.Pinned || p.Partition != first.Partition:
+			differs = "partition"
+		case p.Hash != first.Hash:
+			differs = "partitioner"
+		default:
+			continue
 		}
+		c.rejectStep(plan.Problem{Pos: p.Pos, Arg: differs, Message: fmt.Sprintf(
+			"%q and %q write to topic %q with different %ss, so their order would be lost: give them the same %[4]s",
+			first.Step.Name, p.Step.Name, p.Topic.Name, differs)})
 	}
-}
-
-// completeStep completes a step like a produce flow. Problems with its records belong to the step(…).
-func (c *call) completeStep(p *plan.Produce) {
-	before := len(c.problems)
-	c.completeProducer(p)
-	for _, found := range c.problems[before:] {
-		c.rejectStep(plan.Problem{Pos: p.Pos, Arg: found.param, Message: found.msg, Example: found.example})
-	}
-	c.problems = c.problems[:before]
 }
 
 // unlinkSteps makes each record of a step draw its own gen.shared values. A link pairs the nth records of flows, and

@@ -23,7 +23,8 @@ var replayTables = []*Builtin{{
 	Name: "replay", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildReplay,
 	Doc: "Produces the records of a capture. The file comes from `loadscript capture` or `kcat -J`. If the scenario has no load of " +
 		"its own, each record is sent once, at the recorded pace. With stages, a rate or an executor, the capture starts again " +
-		"after its last record. The records of a partition keep their order. compression defaults to the captured codec.",
+		"after its last record. The records of a partition keep their order. compression defaults to the captured codec, " +
+		"and headers replace the captured ones of the same name.",
 	Example: `replay("lib/orders.kcat", to = "orders-test")`,
 	Params: append([]Param{
 		{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/orders.kcat"`},
@@ -35,10 +36,6 @@ var replayTables = []*Builtin{{
 		{Name: "timestamps", Type: choice("timestamps", plan.TimestampChoices), Default: starlark.String("now"),
 			Doc: "the send time, the recorded timestamp, or the recorded one shifted so that the capture begins with the load"},
 		{Name: "shift", Type: optional(typeSkew), Default: starlark.None, Doc: `added to each timestamp; it makes "recorded" the default`},
-		{Name: "partitioner", Type: optional(choice("partitioner", append([]string{"recorded", "key"}, plan.HashChoices...))),
-			Default: starlark.None,
-			Doc: `"recorded" keeps each record's partition, and "key" hashes its key, by default as the Java client does; or ` + hashDoc +
-				`; None: "recorded", unless the keys change`},
 		{Name: "fields", Type: optional(typeNamedValues), Default: starlark.None,
 			Doc: `generators or constants that replace fields of the values, by paths such as "customer.email"; ` +
 				`only gen.email() and gen.name() are checked as mask is`},
@@ -50,18 +47,10 @@ var replayTables = []*Builtin{{
 			Doc: `gen.schema(subject = "…"), the subject of the values' schemas, if it has another name or the capture lacks them`},
 		{Name: "key", Type: typeKey, Default: starlark.None, Example: "gen.uuid()",
 			Doc: "replaces the keys; a random generator gives equal captured keys the same new key; None: the captured keys"},
-		{Name: "headers", Type: typeHeaders, Default: starlark.NewDict(0), Doc: "headers to add, which replace captured ones of the same name"},
-	}, produceParams("producers", "weight", "acks", "idempotent", "compression", "linger", "batch", "transaction", "client_id")...),
+		weightParam,
+	}, producerParamsWith(partitionerParam(`; or "recorded" to keep each record's partition, or "key" for the default hash; `+
+		`None: "recorded", unless the keys change`, "recorded", "key"))...),
 }}
-
-// produceParams returns the named parameters of produce.
-func produceParams(names ...string) (list []Param) {
-	produce := scenarioTables[slices.IndexFunc(scenarioTables, func(t *Builtin) bool { return t.Name == "produce" })]
-	for _, name := range names {
-		list = append(list, produce.Params[produce.index(name)])
-	}
-	return list
-}
 
 const (
 	wantReplayTo = `a topic, or a dict such as {"orders": "orders-test"}`
@@ -145,6 +134,12 @@ func buildReplay(c *call) (any, error) {
 	if err != nil {
 		c.reject("mask", err.Error(), "", `mask = ["value.email"]`)
 	}
+	if c.has("timestamp") && (c.has("timestamps") || c.has("shift")) {
+		c.reject("timestamp", "the records get their times twice: remove timestamp, or timestamps and shift", "", "")
+	}
+	if c.has("partition") && c.has("partitioner") {
+		c.reject("partitioner", "partition already places all records: remove one of the two", "", "")
+	}
 	var f flow
 	var total int64
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
@@ -152,8 +147,10 @@ func buildReplay(c *call) (any, error) {
 		source.Selection = new(index.Select(name))
 		p := c.producer()
 		p.Topic, p.Replay = targets[name].Topic, replaySettings(c, index, name, targets[name].Name)
-		p.Replay.Index, p.Replay.Subject = len(f.replays), schema.Path
-		if !c.has("partitioner") {
+		p.Weight, p.Replay.Index, p.Replay.Subject = arg[float64](c, "weight"), len(f.replays), schema.Path
+		if c.has("partitioner") {
+			p.Replay.ByKey = !p.Replay.KeepPartitions
+		} else {
 			p.Replay.ByKey = c.has("key") || index.Metadata[name].MaskedKeys || mask.ChangesKeys(rules, name)
 		}
 		fallBack(c, "compression", &p.Compression, index.Metadata[name].Codec)
@@ -209,14 +206,14 @@ func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay
 		Topic: from, ClusterID: index.Source.ClusterID, IntoCaptured: index.Topics[to] != nil || index.Source.Partitions[to] > 0,
 		Partitions: int(index.Topics[from].Partitions), AtLeast: index.Kcat, FirstMs: index.First, LastMs: index.Last,
 		Speed: arg[float64](c, "speed"), Timestamps: arg[string](c, "timestamps"), Shift: arg[time.Duration](c, "shift"),
-		ByKey: arg[string](c, "partitioner") == "key" || c.hash() != "", KeepPartitions: arg[string](c, "partitioner") == "recorded",
+		KeepPartitions: arg[string](c, "partitioner") == "recorded",
 		Mask: arg[[]string](c, "mask"), HasSchemas: len(index.Metadata[from].Schemas) > 0,
 		OldestMs: index.Topics[from].Oldest, Weighted: c.has("weight"),
 	}
 	settings := index.Metadata[from].Settings
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		// LogAppendTime would overwrite the timestamps that the script asks for.
-		if name != "message.timestamp.type" || (!c.has("timestamps") && !c.has("shift")) {
+		if name != "message.timestamp.type" || !slices.ContainsFunc([]string{"timestamp", "timestamps", "shift"}, c.has) {
 			r.Settings = append(r.Settings, plan.Config{Name: name, Value: settings[name]})
 		}
 	}

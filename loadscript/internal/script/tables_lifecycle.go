@@ -31,36 +31,29 @@ const entityKeyExample = "gen.entity(gen.uuid())"
 var lifecycleTable = &Builtin{
 	Name: "lifecycle", Since: sinceLifecycles, Returns: "a flow, for scenario()", build: buildLifecycle,
 	Doc: "Produces the events of entities, such as orders or sessions, in order. The rate is that at which entities begin, with the " +
-		"first step. A step is sent only after the previous one is acknowledged, by idempotent producers with acks = \"all\", and its latency " +
+		"first step. A step is sent only after the previous one is acknowledged, so acks cannot be \"0\", and its latency " +
 		"counts from its planned time. An entity stops at a step that fails. Steps that are planned after the last stage are not sent, " +
-		"and the results count their entities as unfinished. Open entities may take up to 4GiB, as `loadscript plan` predicts it.",
+		"and the results count their entities as unfinished. Open entities may take up to 4GiB, as `loadscript plan` predicts it. " +
+		"The producer's arguments, from producers on, apply to each step that does not set them.",
 	Example: `lifecycle(step("login", "visits", value = "in", next = "logout"), step("logout", "visits", value = "out", after = "5s"), ` +
 		`key = gen.entity(gen.uuid()))`,
 	Rest: &Param{Name: "steps", Type: typeStep, Doc: "step(…) values; each entity begins with the first"},
-	Params: []Param{
+	Params: append([]Param{
 		{Name: "key", Type: typeKey, Example: entityKeyExample,
 			Doc: `key of the entity's records, built from gen.entity(…), such as order["id"]`},
-		{Name: "rate", Type: optional(typeRecordRate), Default: starlark.None, Unit: "entities per second",
-			Doc: "constant rate for this flow throughout the stages; None: a share of the scenario's rate", Example: `"50/s"`},
-		{Name: "weight", Type: optional(typeWeight), Default: starlark.None, Doc: "as in produce(…)"},
-		{Name: "producers", Type: intRange(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "producer clients of each step"},
-		{Name: "compression", Type: typeCompression, Default: starlark.String("none"), Doc: "as in produce(…)", Example: `"zstd"`},
-		{Name: "linger", Type: optional(typeDuration), Default: starlark.None, Doc: "as in produce(…)", Example: `"5ms"`},
-		{Name: "batch", Type: optional(typeSize), Default: starlark.None, Doc: "as in produce(…)", Example: `"4MiB"`},
-		{Name: "partitioner", Type: optional(choice("partitioner", plan.HashChoices)), Default: starlark.None,
-			Doc: hashDoc + "; None: as the Java client"},
-		clientIDParam,
-	},
+		{Name: "rate", Type: optional(typeRecordRate), Default: starlark.None, Unit: "entities per second", Doc: ownRateDoc, Example: `"50/s"`},
+		weightParam,
+	}, producerParams...),
 }
 
 var stepTable = &Builtin{
 	Name: "step", Since: sinceLifecycles, Max: 2, Returns: "a step, for lifecycle()", build: buildStep,
 	Doc:     "One event in the life of an entity: a record, the delay before it, and the step that follows it.",
 	Example: `step("paid", "orders", value = {"status": "paid"}, after = "2s", next = {"shipped": 95, "refunded": 5})`,
-	Params: []Param{
+	Params: append([]Param{
 		{Name: "name", Type: typeName, Doc: "name by which next refers to the step", Example: `"paid"`},
 		{Name: "topic", Type: typeTopic, Doc: "destination: a name or a topic(…)"},
-		{Name: "value", Type: typeValue, Doc: "as in produce(…); the fields of gen.entity(…) keep their values, and all else is drawn for each record"},
+		{Name: "value", Type: typeRecordValue, Doc: valueDoc + "; the fields of gen.entity(…) keep their values, and all else is drawn for each record"},
 		{Name: "after", Type: optional(typeDelay), Default: starlark.None,
 			Doc: "time from the planned time of the previous step: a duration, or delays.…; None: no delay"},
 		{Name: "next", Type: optional(typeNext), Default: starlark.None,
@@ -68,8 +61,7 @@ var stepTable = &Builtin{
 				"any step but the first can follow, also repeatedly; None: the entity ends"},
 		{Name: "key", Type: optional(typeKey), Default: starlark.None, Example: entityKeyExample,
 			Doc: "another key for this topic, which all its steps must have; None: the lifecycle's"},
-		{Name: "headers", Type: typeHeaders, Default: starlark.NewDict(0), Doc: "as in produce(…)"},
-	},
+	}, producerParams...),
 }
 
 // entityTables define the fields and the delays of entities.

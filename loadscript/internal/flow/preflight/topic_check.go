@@ -218,9 +218,10 @@ func (c *Check) check(s *plan.Scenario, w writer) error {
 }
 
 // checkReplay refuses captured partitions and schema IDs that mean something else in the destination.
-func (c *Check) checkReplay(r *plan.Replay, sent, held *topiccheck.Profile, partitions int32) error {
+func (c *Check) checkReplay(flow *plan.Produce, sent, held *topiccheck.Profile, partitions int32) error {
+	r := flow.Replay
 	// kcat's output may lack the last partitions of its topic. Its keys then show that the destination has as many.
-	fits := r.ByKey || int(partitions) == r.Partitions || (r.AtLeast && int(partitions) > r.Partitions && sent.Hashed(partitions))
+	fits := flow.Pinned || r.ByKey || int(partitions) == r.Partitions || (r.AtLeast && int(partitions) > r.Partitions && sent.Hashed(partitions))
 	untranslated := c.opts.Decode == nil && !c.opts.Dedicated && r.ClusterID != c.clusterID
 	switch {
 	case !fits:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan/workload"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -16,13 +17,15 @@ type lifecycleWorker struct {
 	steps    []*shard
 }
 
-// stepShards returns the number of shards of produce flow f, which is a step. All steps of a lifecycle have as many.
-func stepShards(sc *plan.Scenario, f, clients int) int {
+// stepShards returns the number of shards of produce flow f, which is a step. All steps of a lifecycle have as many,
+// and each shard needs a client.
+func stepShards(sc *plan.Scenario, f int, segment workload.Segment) int {
 	first, flows := sc.Lifecycle(f)
 	if slices.ContainsFunc(flows, func(p plan.Produce) bool { return p.Streams() }) {
 		return 1
 	}
-	return shardCount(sc, first, clients)
+	fewest := slices.MinFunc(flows, func(a, b plan.Produce) int { return a.Producers - b.Producers })
+	return shardCount(sc, first, max(segment.Count(fewest.Producers), 1))
 }
 
 // joinLifecycle adds the scenario's newest shard to its worker, which the shard of the first step owns.
@@ -35,8 +38,8 @@ func (s *produceFlows) joinLifecycle(sh *shard, worker, shards int) {
 	first.lifecycle.steps = append(first.lifecycle.steps, sh)
 }
 
-// Acquire implements pace.StepSink. All steps share the scenario's in-flight limit.
-func (w *lifecycleWorker) Acquire() bool { return w.steps[0].Acquire() }
+// Acquire implements pace.StepSink.
+func (w *lifecycleWorker) Acquire(step int) bool { return w.steps[step].Acquire() }
 
 // Send implements pace.StepSink.
 func (w *lifecycleWorker) Send(step int, d pace.Dispatch) { w.steps[step].Send(d) }

@@ -54,7 +54,7 @@ func (s *produceFlows) openProducers() error {
 		n := max(s.Opts.Segment.Count(spec.Producers), 1)
 		shards, shares, byKey := shardCount(s.Schedule.Script, f, n), 1, spec.OrdersRows()
 		if spec.Step != nil {
-			shards = stepShards(s.Schedule.Script, f, n)
+			shards = stepShards(s.Schedule.Script, f, s.Schedule.Segment)
 		} else if byKey || spec.Streams() {
 			shards, shares = 1, shards
 		}

@@ -225,10 +225,11 @@ func (rec *record) endWait() {
 // once the record's buffer is large enough.
 func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
-	now := sh.generators.EventTime(run.Clocks.Load.Unix(h.Now))
+	now := run.Clocks.Load.Unix(h.Now)
 	if e := h.Entity; e != nil {
-		e.Fields = sh.generators.BeginStep(now, e.Random(), e.Fields)
+		now, e.Fields = sh.generators.BeginStep(now, e.Random(), e.Fields)
 	} else {
+		now = sh.generators.EventTime(now)
 		sh.generators.Begin(now)
 	}
 

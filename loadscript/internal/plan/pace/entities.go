@@ -104,7 +104,7 @@ func (e *Entity) resolve(state int32) {
 // StepSink receives the records of a lifecycle. It is like a Sink, for the step with the given index. It must call Acked
 // or Failed once on the Dispatch.Entity of each record that it is sent.
 type StepSink interface {
-	Acquire() bool
+	Acquire(step int) bool
 	Send(step int, d Dispatch)
 	Drop(step int, intended time.Duration)
 }
@@ -148,7 +148,7 @@ func (w *Entities) Run(ctx context.Context, p *Pacer, end time.Duration, sink St
 			}
 			continue
 		}
-		if !sink.Acquire() {
+		if !sink.Acquire(step) {
 			backpressured = true
 			_ = p.Clock.Sleep(ctx, slice)
 			continue

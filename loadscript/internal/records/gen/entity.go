@@ -51,19 +51,20 @@ func (s *stepState) addField(number int, field *cell) {
 	s.fields[number-1] = field
 }
 
-// BeginStep replaces Begin for a record of an entity, and returns the entity's fields. The first step draws them, and
-// each later step must be given them. seed determines the record's random values.
-func (r *Records) BeginStep(nowNs int64, seed uint64, fields []byte) []byte {
+// BeginStep replaces EventTime and Begin for a record of an entity, and also returns the entity's fields. The first step
+// draws them, and each later step must be given them. seed determines the record's random values and its event time.
+func (r *Records) BeginStep(nowNs int64, seed uint64, fields []byte) (eventNs int64, _ []byte) {
 	s := r.scope.step
 	s.seed = seed
 	r.Begin(nowNs)
+	eventNs = r.EventTime(nowNs)
 	if s.first {
 		s.packed = s.packed[:0]
 		for _, field := range s.fields {
-			data := field.get(r.scope, nowNs)
+			data := field.get(r.scope, eventNs)
 			s.packed = append(binary.AppendUvarint(s.packed, uint64(len(data))), data...)
 		}
-		return slices.Clone(s.packed)
+		return eventNs, slices.Clone(s.packed)
 	}
 	rest := fields
 	for _, field := range s.fields {
@@ -74,11 +75,11 @@ func (r *Records) BeginStep(nowNs int64, seed uint64, fields []byte) []byte {
 		}
 		rest = rest[end:]
 	}
-	return fields
+	return eventNs, fields
 }
 
 // SampleStep is like Sample, for a record of an entity. It passes on the entity's fields like BeginStep.
 func (r *Records) SampleStep(nowNs int64, fields []byte) (Sample, []byte) {
-	fields = r.BeginStep(nowNs, r.scope.step.seed, fields)
+	nowNs, fields = r.BeginStep(nowNs, r.scope.step.seed, fields)
 	return r.sample(nowNs), fields
 }

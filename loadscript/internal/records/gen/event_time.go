@@ -10,10 +10,14 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// newEventTimes returns a function that draws a record's event time, relative to its send time.
-func newEventTimes(t *plan.Timestamps, seed uint64, worker int) func() time.Duration {
+// newEventTimes returns a function that draws a record's event time, relative to its send time. step may be nil.
+func newEventTimes(t *plan.Timestamps, seed uint64, worker int, step *stepState) func() time.Duration {
 	// A source of its own keeps the keys and values the same with and without timestamps.
-	draw := eventTimes(t, rand.New(rand.NewPCG(seed, 0xe7037ed1a0b428db^uint64(worker))))
+	source := rand.NewPCG(seed, 0xe7037ed1a0b428db^uint64(worker))
+	if step != nil {
+		step.random.sources = append(step.random.sources, source)
+	}
+	draw := eventTimes(t, rand.New(source))
 	if worker >= 0 {
 		return draw
 	}

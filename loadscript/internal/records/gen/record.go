@@ -65,7 +65,7 @@ func NewRecords(flow *plan.Produce, seed uint64, n, worker, workers int) (*Recor
 		}
 	}
 	if flow.Timestamps != nil {
-		r.eventTimes = newEventTimes(flow.Timestamps, valueSeed, worker)
+		r.eventTimes = newEventTimes(flow.Timestamps, valueSeed, worker, r.scope.step)
 	}
 	return r, nil
 }
