@@ -97,7 +97,7 @@ func (ev *Evaluator) uncheckedOutputs(r *report.Scenario) (list []report.Warning
 	// A search keeps the counts of one trial, so the warnings above miss the replies that only other trials diverted.
 	kept := reply.Sum(ev.outcome.Replies.Slots).Diverted
 	if i := slices.IndexFunc(r.Probes, func(p report.Probe) bool { return p.Diverted > 0 }); i >= 0 && kept == 0 && !ev.limitsDiverted("") {
-		warn(report.CheckRepliesIn+"other trials", "the trial at %s had diverted replies: %s", report.FormatRate(r.Probes[i].Rate), limitDiverted)
+		warn(report.CheckRepliesIn+"other trials", "the trial at %s had diverted replies: %s", r.LabelRate(r.Probes[i].Rate), limitDiverted)
 	}
 	return list
 }

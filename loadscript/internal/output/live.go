@@ -60,7 +60,7 @@ func progress(s *report.Scenario) progressBar {
 	length := s.LoadLength
 	switch {
 	case s.Config.Searches():
-		return progressBar{Text: "searching, with trials of " + clock(s.Config.Executor.Hold)}
+		return progressBar{Text: "searching, with trials of " + clock(s.Config.RampUp()+s.Config.Executor.Hold)}
 	case length == 0:
 		return progressBar{Text: clock(elapsed) + " of load, with no planned end"}
 	case elapsed >= length:

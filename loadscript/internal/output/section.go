@@ -326,7 +326,7 @@ func probes(s *report.Scenario) (list []probeRow) {
 		most = max(most, p.Rate)
 	}
 	for _, p := range s.Probes {
-		row := probeRow{report.FormatRate(p.Rate), p.Detail, "ok", p.Rate, most}
+		row := probeRow{s.LabelRate(p.Rate), p.Detail, "ok", p.Rate, most}
 		if !p.Pass {
 			row.Class = "bad"
 		}

@@ -380,9 +380,9 @@ func shortName(r *report.Recovery) string {
 // maxRate formats the result of find_max_rate.
 func maxRate(s *report.Scenario) string {
 	if s.MaxRateCaveat != "" {
-		return "at least " + report.FormatRate(s.MaxRate)
+		return "at least " + s.LabelRate(s.MaxRate)
 	}
-	return report.FormatRate(s.MaxRate)
+	return s.LabelRate(s.MaxRate)
 }
 
 // undivertedRate formats MaxRateUndiverted, which must be set.
@@ -390,7 +390,7 @@ func undivertedRate(s *report.Scenario) string {
 	if *s.MaxRateUndiverted == 0 {
 		return "none"
 	}
-	return report.FormatRate(*s.MaxRateUndiverted)
+	return s.LabelRate(*s.MaxRateUndiverted)
 }
 
 // probes prints the rates that find_max_rate probed.
@@ -407,7 +407,7 @@ func (t *textWriter) probes(s *report.Scenario) {
 	}
 	list := columns.Table{Indent: "  ", Right: []int{1}}
 	for _, p := range s.Probes {
-		list.Add(t.mark(p.Pass), report.FormatRate(p.Rate), p.Detail)
+		list.Add(t.mark(p.Pass), s.LabelRate(p.Rate), p.Detail)
 	}
 	t.b.WriteString(list.Render(t.width))
 	t.blank()

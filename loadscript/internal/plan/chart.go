@@ -265,6 +265,9 @@ func (s *Scenario) chartTotals(out *chartWriter) {
 	if s.Warmup > 0 {
 		row("warm-up", "the first %s are not measured", FormatDuration(s.Warmup))
 	}
+	if s.Searches() && s.RampUp() > 0 {
+		row("warm-up", "%s before each probe, until every step runs at its rate", FormatDuration(s.RampUp()))
+	}
 	if st := s.Steady; st != nil {
 		row("warm-up", "until %s is steady within %s over %s, at most %s", metricStat(st.Metric, st.Stat),
 			FormatPercent(st.Within), FormatDuration(st.Over), FormatDuration(st.Timeout))

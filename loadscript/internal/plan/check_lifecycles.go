@@ -29,8 +29,8 @@ func checkLifecycles(found *problems, s *Scenario) {
 		return
 	}
 
-	if s.Executor != nil || s.Count > 0 {
-		found.add(s.Pos, "executor", "a lifecycle(…) needs stages or a rate, at which its entities begin, and cannot have an executor",
+	if s.Closed() || s.Count > 0 {
+		found.add(s.Pos, "executor", "a lifecycle(…) needs a rate at which its entities begin: give stages, a rate and a duration, or find_max_rate(…)",
 			`rate = "100/s", duration = "1m"`)
 	} else if problem := s.EntityLimit(); problem != "" {
 		found.add(s.Pos, "", problem, "")

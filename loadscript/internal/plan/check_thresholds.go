@@ -86,7 +86,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	c.shareMetric(t, m)
 	c.measurable(t, m)
 	c.windows(t)
-	peak := c.s.PeakRecordRate()
+	peak := c.s.RecordRate(c.s.PeakRate())
 	if m.Unit == UnitRate && (t.Op == ">" && t.Value >= peak || t.Op == ">=" && t.Value > peak) && m.Name == "produce.rate" && peak > 0 {
 		c.add(t.Pos, "", fmt.Sprintf("%q can never pass: the stages offer at most %s", t.Expr, FormatRate(peak)),
 			fmt.Sprintf("%q", "produce.rate > "+FormatRate(peak*0.95)))

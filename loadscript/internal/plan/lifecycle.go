@@ -227,29 +227,15 @@ func (s *Scenario) Due(t time.Duration) float64 {
 	return n
 }
 
-// PeakRecordRate is like PeakRate, but includes the later steps of lifecycles as if the peak had lasted for a lifetime.
-func (s *Scenario) PeakRecordRate() float64 {
-	peak := s.PeakRate()
-	rate := peak
-	for i := range s.Produce {
-		if !s.Produce[i].Follows() {
-			continue
-		}
-		st := s.Produce[i].Step
-		if own := s.Produce[i-st.Index].Rate; own > 0 {
-			rate += st.Visits * own
-		} else {
-			rate += st.Visits * (peak - s.OwnRate()) * s.SharedFraction(i-st.Index)
-		}
-	}
-	return rate
-}
-
 // entityOverhead is the memory of an open entity apart from its fields: its state, and its entry in the timer heap.
 const entityOverhead = 96
 
-// OpenEntities predicts the highest number of entities that have begun and not ended, and their memory.
+// OpenEntities predicts the highest number of entities that have begun and not ended, and their memory. For a search, it
+// predicts the first trial.
 func (s *Scenario) OpenEntities() (count, bytes float64) {
+	if s.Searches() && len(s.Stages) == 0 {
+		s = s.Trial(s.Executor.StartRate)
+	}
 	const points = 100
 	for point := 1; point <= points; point++ {
 		t := s.Duration() / points * time.Duration(point)

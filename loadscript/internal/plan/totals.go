@@ -21,7 +21,7 @@ const maxFaultTimes = 10_000
 
 // Totals computes the scenario's expected totals.
 func (s *Scenario) Totals() Totals {
-	t := Totals{Records: s.Records(), PeakRate: s.PeakRecordRate()}
+	t := Totals{Records: s.Records(), PeakRate: s.RecordRate(s.PeakRate())}
 	var known bool
 	if t.Duration, known = s.Length(); !known {
 		t.Unknown = append(t.Unknown, "duration")

@@ -76,6 +76,9 @@ func chanceOfStep(steps []*Step, target int) (chance float64) {
 
 // unsentSteps warns of each step of which the scenario expects less than one record.
 func (s *Scenario) unsentSteps(required bool) (list []Problem) {
+	if s.Searches() {
+		return nil // Each trial waits for all steps, and their records depend on the rate that it finds.
+	}
 	for i := range s.Produce {
 		if !s.Produce[i].Follows() || s.FlowRecords(i, s.Duration()) >= 1 {
 			continue

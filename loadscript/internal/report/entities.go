@@ -11,3 +11,6 @@ type Entities struct {
 func (e Entities) Plus(other Entities) Entities {
 	return Entities{e.Started + other.Started, e.Unfinished + other.Unfinished, e.Abandoned + other.Abandoned}
 }
+
+// LabelRate formats a rate that find_max_rate has tried. With a lifecycle, it gives entities and records.
+func (s *Scenario) LabelRate(rate float64) string { return s.Config.LabelRate(rate, FormatRate) }

@@ -149,6 +149,9 @@ type Scenario struct {
 	Trends      []Trend               `json:"trends,omitempty"`
 	Probes      []Probe               `json:"probes,omitempty"`   // find_max_rate: the probed rates
 	MaxRate     float64               `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
+	// find_max_rate with a lifecycle: the entities that begin, and the records of all flows and steps, per second at MaxRate
+	MaxEntityRate float64 `json:"max_entity_rate,omitempty"`
+	MaxRecordRate float64 `json:"max_record_rate,omitempty"`
 	// find_max_rate: why the cluster may sustain more than MaxRate; empty if the search found the cluster's limit
 	MaxRateCaveat string `json:"max_rate_caveat,omitempty"`
 	// find_max_rate, if a trial had diverted replies: the highest passing rate without any, or 0 if there is none

@@ -61,7 +61,7 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		x.warmUp(ctx)
 	}
 	collectRunning[flow.Observer](x.flows, x.outcome) // An interrupt may come before the first trial.
-	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance}
+	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance, LaterSteps: x.schedule.Script.RecordRate(1) - 1}
 	var kept measurement
 	passed := map[float64]measurement{} // by rate; further trials can lower the result
 	var cooldown time.Duration
@@ -69,6 +69,10 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		rate, ok := b.Next()
 		if !ok || pace.Sleep(ctx, cooldown) != nil {
 			break
+		}
+		if limit := x.plan.Trial(rate).EntityLimit(); limit != "" {
+			b.Record(report.Probe{Rate: rate, Detail: "not tried: " + limit, GeneratorLimit: limit}, maxrate.Throttle{}, false)
+			continue
 		}
 		before := changes.Load()
 		probe, throttle, defective := x.try(ctx, rate)
@@ -89,13 +93,13 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		}
 		if x.inFlight.Records.Load() > 0 {
 			x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
-				plan.FormatRate(rate), plan.FormatDuration(x.plan.Drain)))
+				x.label(rate), plan.FormatDuration(x.plan.Drain)))
 			break
 		}
 		if (defective || !x.awaitIdle(ctx)) && ctx.Err() == nil {
 			// A lower rate would only hide the defect, so the run fails with this trial's results.
 			x.outcome.Notes = append(x.outcome.Notes,
-				fmt.Sprintf("the search ended at %s without a result: the application failed for another reason than its speed", plan.FormatRate(rate)))
+				fmt.Sprintf("the search ended at %s without a result: the application failed for another reason than its speed", x.label(rate)))
 			result.Probes = b.Trials
 			x.restore(m)
 			return
@@ -105,9 +109,12 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	result.MaxRate, result.MaxRateCaveat = b.Result()
 	if result.MaxRate > 0 {
 		kept, result.MaxRateUndiverted = passed[result.MaxRate], b.Undiverted()
+		if x.plan.HasLifecycle() {
+			result.MaxEntityRate, result.MaxRecordRate = x.plan.SteadyRates(result.MaxRate)
+		}
 		x.outcome.Notes = append(x.outcome.Notes,
 			fmt.Sprintf("highest passing rate: %s, after %d trials; latencies, counts and the series are from its last passing trial, "+
-				"and the ledger covers all trials", plan.FormatRate(result.MaxRate), len(b.Trials)))
+				"and the ledger covers all trials", x.label(result.MaxRate), len(b.Trials)))
 	}
 	if note := b.Throttle.Note("hold"); b.Throttle.Brief() {
 		x.outcome.Findings = append(x.outcome.Findings, report.Finding{Name: "quota", Required: "measured after its burst", Measured: note})
@@ -121,6 +128,8 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		}
 	}
 }
+
+func (x *search) label(rate float64) string { return x.plan.LabelRate(rate, plan.FormatRate) }
 
 // warmUp runs the warm-up before the first trial.
 func (x *search) warmUp(ctx context.Context) {
@@ -154,18 +163,17 @@ func (x *search) awaitIdle(ctx context.Context) bool {
 	return true
 }
 
-// try offers one rate for the hold time, drains, and evaluates the SLO. defective is set if replies failed for another
+// try offers one rate for its trial, drains, and evaluates the SLO. defective is set if replies failed for another
 // reason than overload.
 func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxrate.Throttle, defective bool) {
-	e := x.plan.Executor
-	stages := []plan.Stage{{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Hold, From: rate, To: rate}}
-	x.schedule.SetStages(stages, 0)
+	e, trial := x.plan.Executor, x.plan.Trial(rate)
+	x.schedule.SetStages(trial.Stages, trial.Warmup)
 	x.resetObservers(ctx)
 	x.clocks.Start(x.plan.Start)
 	x.reset()
-	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, plan.FormatRate(rate)), time.Now())
+	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, x.label(rate)), time.Now())
 	stop := x.meter.start(context.WithoutCancel(ctx))
-	x.executor.runOpen(ctx, stages, 0)
+	x.executor.runOpen(ctx, trial.Stages, 0)
 	x.awaitDrain(ctx)
 	stop()
 
@@ -188,7 +196,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 			fail(fmt.Sprintf("%s does not hold: %s", t.Expr, got.Shown))
 		}
 	}
-	for _, text := range maxrate.Overload(&r, e.Hold) {
+	for _, text := range maxrate.Overload(&r, trial.Duration()) {
 		fail(text)
 	}
 	failures, defective := evaluator.ReplyFailures(&r)
@@ -216,6 +224,7 @@ type measurement struct {
 	drain        report.Drain
 	watched      map[string]groupwatch.Result
 	replies      reply.Totals
+	entities     report.Entities
 	first, end   int // range of its events in the timeline
 }
 
@@ -225,6 +234,7 @@ func (x *search) save() measurement {
 		stages: x.plan.Stages, metrics: x.metrics.Save(), observations: x.meter.monitor.Observations,
 		stalls: map[*flow.Topic][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
 		first: x.firstEvent, end: x.timeline.Len(), watched: x.outcome.Watched, replies: x.outcome.Replies,
+		entities: x.outcome.Entities,
 	}
 	for _, f := range x.topics {
 		out.stalls[f] = f.Stalls
@@ -255,7 +265,7 @@ func (x *search) restore(from measurement) {
 		f.Stalls = stalls
 	}
 	x.outcome.Counts, x.outcome.Drain = from.counts, from.drain
-	x.outcome.Watched, x.outcome.Replies = from.watched, from.replies
-	x.schedule.SetStages(from.stages, 0)
+	x.outcome.Watched, x.outcome.Replies, x.outcome.Entities = from.watched, from.replies, from.entities
+	x.schedule.SetStages(from.stages, x.plan.RampUp())
 	x.timeline.Keep(from.first, from.end)
 }

@@ -20,8 +20,8 @@ func TestLifecyclePredictsItsLoad(t *testing.T) {
 	// By Little's law, 100 sessions a second that last 5 s on average leave 500 open.
 	open, _ := s.OpenEntities()
 	rate := s.Due(5*time.Minute+time.Second) - s.Due(5*time.Minute)
-	if visits := s.Produce[1].Step.Visits; visits != 5 || math.Abs(open-500) > 10 || math.Abs(rate-900) > 1e-6 || s.PeakRecordRate() != 900 {
-		t.Errorf("%v clicks, %v open, %v records/s, peak %v", visits, open, rate, s.PeakRecordRate())
+	if visits := s.Produce[1].Step.Visits; visits != 5 || math.Abs(open-500) > 10 || math.Abs(rate-900) > 1e-6 || s.RecordRate(400) != 900 {
+		t.Errorf("%v clicks, %v open, %v records/s, peak %v", visits, open, rate, s.RecordRate(400))
 	}
 }
 

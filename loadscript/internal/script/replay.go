@@ -207,7 +207,7 @@ func replaySettings(c *call, index *capture.Index, from, to string) *plan.Replay
 		Partitions: int(index.Topics[from].Partitions), AtLeast: index.Kcat, FirstMs: index.First, LastMs: index.Last,
 		Speed: arg[float64](c, "speed"), Timestamps: arg[string](c, "timestamps"), Shift: arg[time.Duration](c, "shift"),
 		KeepPartitions: arg[string](c, "partitioner") == "recorded",
-		Mask: arg[[]string](c, "mask"), HasSchemas: len(index.Metadata[from].Schemas) > 0,
+		Mask:           arg[[]string](c, "mask"), HasSchemas: len(index.Metadata[from].Schemas) > 0,
 		OldestMs: index.Topics[from].Oldest, Weighted: c.has("weight"),
 	}
 	settings := index.Metadata[from].Settings

@@ -140,13 +140,14 @@ var executorTables = []*Builtin{
 			"to within the tolerance. The highest passing and the lowest failing rate are probed twice, and a third probe decides if they " +
 			"disagree. A probe with an incident is repeated, up to twice. A throttled probe fails, as does any rate above what the quota allowed. " +
 			"With watch(…) or replies(…), a probe also fails if your application falls behind. " +
+			"With a lifecycle(…), the rates count new entities, and each probe first warms up until every step runs at its rate. " +
 			"Consumers catch up between probes. If loadscript reaches its own limit first, the result is a lower bound.",
 		Example: `find_max_rate("produce.latency.p99 < 20ms", start = "10k/s", hold = "30s")`,
 		Params: []Param{
 			{Name: "slo", Type: typeSLO, Doc: "a threshold, or a list of thresholds, that a rate must pass"},
 			{Name: "start", Type: typeRate, Default: starlark.String("1k/s"), Unit: ratesUnit,
 				Doc: "rate of the first probe", Example: `"10k/s"`},
-			{Name: "hold", Type: typeDuration, Default: starlark.String("30s"), Doc: "length of each probe"},
+			{Name: "hold", Type: typeDuration, Default: starlark.String("30s"), Doc: "measured length of each probe"},
 			{Name: "tolerance", Type: typePercent, Default: starlark.String("5%"),
 				Doc: "stop when the highest passing and lowest failing rates are this close", Example: `"5%"`},
 		},

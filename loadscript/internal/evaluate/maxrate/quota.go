@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -45,7 +46,7 @@ func (t Throttle) Excess(rate float64) string {
 	if t.lasted < QuotaWindow || rate <= t.rate {
 		return ""
 	}
-	return "it passed only on the burst of a quota that allows about " + report.FormatRate(t.rate)
+	return "it passed only on the burst of a quota that allows about " + t.shown()
 }
 
 // Note describes the throttle, or returns "" if there was none. length names the setting that makes a run longer.
@@ -56,8 +57,10 @@ func (t Throttle) Note(length string) string {
 	case t.Brief():
 		return "a quota throttled the load too briefly to measure, so the rate may include its burst: raise " + length
 	}
-	return "a quota throttled the load to about " + report.FormatRate(t.rate)
+	return "a quota throttled the load to about " + t.shown()
 }
+
+func (t Throttle) shown() string { return plan.WithUnit(report.FormatRate(t.rate), "records") }
 
 // ThrottleOf returns the throttle of the producers or the consumers, whichever lasted longer.
 func ThrottleOf(s *report.Scenario) Throttle {

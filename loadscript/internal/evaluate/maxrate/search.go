@@ -12,6 +12,8 @@ import (
 // If two trials of a rate disagree, a third decides, and the bisection continues from there.
 type Search struct {
 	Start, Tolerance float64 // as in Bisection
+	// LaterSteps is the records that the later steps of lifecycles add to each one of the rate. A quota counts them too.
+	LaterSteps float64
 
 	Trials   []report.Probe
 	Throttle Throttle // the longest of the trials
@@ -43,7 +45,7 @@ func (s *Search) Record(p report.Probe, t Throttle, disturbed bool) {
 	s.Trials = append(s.Trials, p)
 	for i := range s.Trials {
 		trial := &s.Trials[i]
-		if excess := s.Throttle.Excess(trial.Rate); trial.Pass && excess != "" {
+		if excess := s.Throttle.Excess(trial.Rate * (1 + s.LaterSteps)); trial.Pass && excess != "" {
 			trial.Pass, trial.Detail = false, excess
 		}
 	}

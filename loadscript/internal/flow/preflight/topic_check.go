@@ -196,8 +196,8 @@ func (c *Check) check(s *plan.Scenario, w writer) error {
 	for i := range samples {
 		sent.Add(&samples[i])
 	}
-	if r := flow.Replay; r != nil && !c.opts.SkipTopicCheck {
-		if err := c.checkReplay(r, sent, held, partitions); err != nil {
+	if flow.Replay != nil && !c.opts.SkipTopicCheck {
+		if err := c.checkReplay(flow, sent, held, partitions); err != nil {
 			return err
 		}
 		if !r.HasSchemas && !c.isSource(r) && !c.opts.Dedicated && sent.HasSchemaIDs() {

@@ -33,9 +33,6 @@ func newReplayer(flow *plan.Produce, generators *gen.Records) *replayer {
 
 // partition returns the partition of the current record, whose key is given.
 func (r *replayer) partition(key []byte, partitions int32) int32 {
-	if r.flow.Pinned {
-		return int32(r.flow.Partition)
-	}
 	if r.flow.Replay.ByKey {
 		if partition, hashed := gen.Place(r.flow, key, partitions); hashed {
 			return partition

@@ -101,8 +101,10 @@ func (s *Sweep) chart() string {
 			class = "end bad"
 		}
 		c.swatch(panelLeft[0], y-4, n)
-		c.text(class, panelLeft[0]+205, y, f.String())
-		c.text("start name", panelLeft[0]+221, y, clip(l.Name, 75))
+		// The other units of a lifecycle's rate do not fit into the first column.
+		highest, _, _ := strings.Cut(f.String(), " (")
+		c.text(class, panelLeft[0]+205, y, highest)
+		c.text("start name", panelLeft[0]+221, y, clip(l.Name+strings.TrimPrefix(f.String(), highest), 75))
 		y += rowHeight
 		if caveat := l.caveat(&s.opts); caveat != "" {
 			c.text("start warn", panelLeft[0]+221, y-4, clip(caveat, 80))
@@ -120,7 +122,7 @@ func (l *line) caveat(o *Options) string {
 	var rates []string
 	for _, p := range l.points {
 		if highest != nil && p.rate < highest.rate && p.status() >= Missed {
-			rates = append(rates, report.FormatRate(p.rate))
+			rates = append(rates, l.label(p.rate))
 		}
 	}
 	if len(rates) == 0 {
@@ -176,7 +178,7 @@ func (s *Sweep) newCanvas() *canvas {
 			f := p.figures(s.metric)
 			rate = max(rate, f.achieved.Median)
 			if f.achieved.N == 0 {
-				rate = max(rate, p.rate)
+				rate = max(rate, l.scenario().RecordRate(p.rate))
 			}
 			latencies = slices.Concat(latencies, f.p50.Values, f.p99.Values)
 		}
@@ -222,14 +224,14 @@ func (s *Sweep) drawLine(c *canvas, left float64, n int, l *line, stat string) {
 		latency := map[string]compare.Summary{"p50": f.p50, "p99": f.p99}[stat]
 		x, y := c.x(left, f.achieved.Median), c.y(latency.Median)
 		if latency.N == 0 { // at the top, by its offered rate
-			x, y = c.x(left, p.rate), panelTop
+			x, y = c.x(left, l.scenario().RecordRate(p.rate)), panelTop
 		} else if p.status() == Passed || p.status() == Missed {
 			path = append(path, fmt.Sprintf("%.1f,%.1f", x, y))
 		}
 		if latency.Lo != nil {
 			fmt.Fprintf(&markers, `<path class="interval" d="M%.1f %.1fV%.1f"/>`, x, c.y(*latency.Lo), c.y(*latency.Hi))
 		}
-		r := s.row(p)
+		r := s.row(l, p)
 		markers.marker(x, y, p.status(), fmt.Sprintf("%s at %s, %s", l.Name, r.Offered, r.summary()))
 	}
 	fmt.Fprintf(c, `<g class="k%d"><polyline class="line" stroke-dasharray="%s" points="%s"/>`+"\n%s</g>\n",

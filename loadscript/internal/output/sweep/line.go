@@ -9,7 +9,6 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/evaluate/maxrate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 const (
@@ -47,7 +46,7 @@ func (l *line) add(rate float64, r run) {
 	}
 	l.throttle = l.throttle.Longer(r.throttle)
 	for _, p := range l.points {
-		p.overQuota = l.throttle.Excess(p.rate) // S4
+		p.overQuota = l.throttle.Excess(l.scenario().RecordRate(p.rate)) // S4
 	}
 }
 
@@ -134,6 +133,7 @@ func round(rate float64) float64 {
 // finding is a variant's result.
 type finding struct {
 	highest *point // within the SLO; nil if there is none
+	rate    string // of highest, with its units
 	atLeast bool   // the cluster may sustain more
 	note    string // what limits the rate, or why there is none
 	code    plan.ExitCode
@@ -147,15 +147,15 @@ func (f finding) String() string {
 	case f.highest == nil:
 		return "none"
 	case f.atLeast:
-		return "at least " + report.FormatRate(f.highest.rate)
+		return "at least " + f.rate
 	}
-	return report.FormatRate(f.highest.rate)
+	return f.rate
 }
 
 // finding evaluates the points so far.
 func (l *line) finding(o *Options) (f finding) {
 	describe := func(p *point) string {
-		return fmt.Sprintf("%s at %s: %s", p.status(), report.FormatRate(p.rate), p.worst().detail)
+		return fmt.Sprintf("%s at %s: %s", p.status(), l.label(p.rate), p.worst().detail)
 	}
 	for _, p := range l.points {
 		for _, r := range p.counted() {
@@ -171,6 +171,9 @@ func (l *line) finding(o *Options) (f finding) {
 	_, unfinished := l.next(o)
 	var above *point
 	f.highest, above = l.bounds(o)
+	if f.highest != nil {
+		f.rate = l.label(f.highest.rate)
+	}
 	for _, p := range l.points {
 		if p.status() != Passed && f.highest != nil && p.rate < f.highest.rate {
 			f.note = "; a lower rate did not pass: " + describe(p)

@@ -70,7 +70,7 @@ func (s *Sweep) writePage(w io.Writer) error {
 		v := variantView{Name: l.Name, Highest: f.String(), Note: f.note, Failed: f.code != plan.ExitPass,
 			Caveat: l.caveat(&s.opts), Swatch: template.HTML(swatch.String())}
 		for _, point := range l.points {
-			v.Rows = append(v.Rows, s.row(point))
+			v.Rows = append(v.Rows, s.row(l, point))
 			for _, r := range point.runs {
 				p.Shared = p.Shared || r.shared
 				if !r.started.IsZero() {

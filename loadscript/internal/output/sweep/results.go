@@ -58,11 +58,14 @@ type row struct {
 	Reports                     []string // of the runs
 }
 
-func (s *Sweep) row(p *point) row {
+func (s *Sweep) row(l *line, p *point) row {
 	f, worst := p.figures(s.metric), p.worst()
-	r := row{Offered: report.FormatRate(p.rate), Achieved: "-", P50: "-", P99: "-", Status: worst.status, Detail: worst.detail, Weak: f.weak}
+	r := row{Offered: l.label(p.rate), Achieved: "-", P50: "-", P99: "-", Status: worst.status, Detail: worst.detail, Weak: f.weak}
 	if f.achieved.N > 0 {
 		r.Achieved, r.P50, r.P99 = report.FormatRate(f.achieved.Median), showLatency(f.p50), showLatency(f.p99)
+	}
+	if l.scenario().HasLifecycle() {
+		r.Achieved = plan.WithUnit(r.Achieved, "records")
 	}
 	for _, run := range p.runs {
 		if run.dir != "" {
@@ -146,7 +149,7 @@ func (s *Sweep) verdict() (word, meaning string) {
 // writeCSV writes one row per point. Unknown values are empty.
 func (s *Sweep) writeCSV(w io.Writer) error {
 	rows := [][]string{{"variant", "offered_rate", "achieved_rate", "latency", "p50_ms", "p50_low_ms", "p50_high_ms",
-		"p99_ms", "p99_low_ms", "p99_high_ms", "runs", "status", "highest", "detail", "directory"}}
+		"p99_ms", "p99_low_ms", "p99_high_ms", "runs", "status", "highest", "detail", "directory", "offered_record_rate"}}
 	ms := func(s compare.Summary) []string {
 		cells := make([]string, 3)
 		for i, ns := range []*float64{&s.Median, s.Lo, s.Hi} {
@@ -170,7 +173,8 @@ func (s *Sweep) writeCSV(w io.Writer) error {
 				}
 			}
 			rows = append(rows, slices.Concat([]string{output.TextCell(l.Name), rate, achieved, s.metric}, ms(f.p50), ms(f.p99),
-				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, output.TextCell(p.worst().detail), l.dir + "/" + rate}))
+				[]string{strconv.Itoa(len(p.runs)), p.status().String(), highest, output.TextCell(p.worst().detail), l.dir + "/" + rate,
+					strconv.FormatFloat(l.scenario().RecordRate(p.rate), 'f', 1, 64)}))
 		}
 	}
 	return csv.NewWriter(w).WriteAll(rows)

@@ -201,7 +201,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 			about = "about "
 		}
 		output.Printf(s.opts.Log, "run %d of %s%d (%[2]s%[4]s left): %s at %s\n", done, about, done-1+left.Runs,
-			plan.FormatDuration(left.Load.Round(time.Second)), l.Name, report.FormatRate(rate))
+			plan.FormatDuration(left.Load.Round(time.Second)), l.Name, l.label(rate))
 		res, code := l.Run(ctx, l.At(rate), full)
 		r := run{status: Failed, code: code, detail: "the run did not start: " + code.String()}
 		if res != nil {
@@ -219,7 +219,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 			return true
 		}
 		l.add(rate, r)
-		output.Printf(s.opts.Log, "  %s\n", s.row(&point{rate: rate, runs: []run{r}}).summary())
+		output.Printf(s.opts.Log, "  %s\n", s.row(l, &point{rate: rate, runs: []run{r}}).summary())
 		err = s.writeFiles()
 		return true
 	})

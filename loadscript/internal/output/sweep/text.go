@@ -26,7 +26,7 @@ func (s *Sweep) summaryText(width int) string {
 	for _, l := range s.lines {
 		points := columns.Table{Indent: "  ", Header: []string{"offered", "achieved", "p50", "p99", "status"}, Right: []int{0, 1, 2, 3}}
 		for _, p := range l.points {
-			r := s.row(p)
+			r := s.row(l, p)
 			p50, _, hasInterval := strings.Cut(r.P50, " (") // there is room for only one confidence interval
 			if hasInterval {
 				points.Header[3] = "p99 (95% CI)"

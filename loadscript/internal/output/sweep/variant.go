@@ -38,8 +38,8 @@ func CheckPlan(p *plan.Plan) error {
 		return errors.New("a sweep sets the rate, so the scenario needs a producer with a rate, and no executor: " + advice)
 	}
 	var end time.Duration
-	for _, st := range s.Stages {
-		if end += st.Duration; end > s.Warmup && (st.From != s.PeakRate() || st.To != st.From || st.Amplitude != 0) {
+	for _, st := range sweptStages(s) {
+		if end += st.Duration; end > s.Warmup && !st.Holds(s.PeakRate()) {
 			return fmt.Errorf("a sweep needs a constant rate after the warm-up, and stage %q changes it: %s", st.Name, advice)
 		}
 	}
@@ -51,6 +51,20 @@ func CheckPlan(p *plan.Plan) error {
 	return nil
 }
 
+// sweptStages omits a last, idle stage in which the entities of a lifecycle finish, unless the script has a use for it.
+func sweptStages(s *plan.Scenario) []plan.Stage {
+	last := s.Stages[len(s.Stages)-1]
+	begins := s.Duration() - last.Duration
+	used := slices.ContainsFunc(s.Thresholds, func(t plan.Threshold) bool { return t.During == last.Name })
+	if s.HasLifecycle() && last.Holds(0) && begins > s.Warmup && !used {
+		return s.Stages[:len(s.Stages)-1]
+	}
+	return s.Stages
+}
+
+// label formats one of the variant's rates.
+func (v *Variant) label(rate float64) string { return v.scenario().LabelRate(rate, report.FormatRate) }
+
 func (v *Variant) scenario() *plan.Scenario { return &v.Plan.Scenarios[0] }
 
 // At returns the plan of a run at the given rate. The script's thresholds on rates scale with it; those of SLO do not.
@@ -59,7 +73,9 @@ func (v *Variant) At(rate float64) *plan.Plan {
 	p.Scenarios = slices.Clone(p.Scenarios)
 	_ = p.ScaleRate(rate) // fails only without a rate, which CheckPlan refuses
 	s := &p.Scenarios[0]
-	s.RequiresSteps = true // a rate that held for the first steps alone is not the capacity
+	// A rate that held for the first steps alone is not the capacity.
+	s.Stages, s.RequiresSteps = sweptStages(s), true
+	s.MeasureAllSteps()
 	if len(v.SLO) > 0 {
 		s.Thresholds, s.Trends = v.SLO, nil
 	}

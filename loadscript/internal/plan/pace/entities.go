@@ -110,8 +110,12 @@ type StepSink interface {
 }
 
 // Run is like Pacer.Run, but each record of p's schedule begins an entity. It sends the steps that are planned before
-// end. The other entities stay open, and a further Run continues them.
+// end. The other entities stay open, and a further Run continues them, unless its clock begins at 0 again. No record may be
+// in flight then, and the counts also begin again.
 func (w *Entities) Run(ctx context.Context, p *Pacer, end time.Duration, sink StepSink) (c Counts) {
+	if p.Begin == 0 {
+		w.reset()
+	}
 	slice, late := cmp.Or(p.Slice, DefaultSlice), cmp.Or(p.LateLimit, DefaultLateLimit)
 	backpressured := false
 	for ctx.Err() == nil {
@@ -163,6 +167,15 @@ func (w *Entities) Run(ctx context.Context, p *Pacer, end time.Duration, sink St
 		}
 	}
 	return c
+}
+
+// reset forgets all entities.
+func (w *Entities) reset() {
+	w.collectReleased()
+	w.heap, w.ready, w.parked = nil, nil, 0
+	w.started.Store(0)
+	w.finished.Store(0)
+	w.abandoned.Store(0)
 }
 
 // source is where the next record waits.
