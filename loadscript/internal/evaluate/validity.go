@@ -153,7 +153,8 @@ func (ev *Evaluator) encodingNotes(v report.Validity) (notes []string) {
 		return nil
 	}
 	for i := range ev.plan.Produce {
-		if flow := &ev.plan.Produce[i]; flow.Encodes() {
+		// A pool cannot hold the fields of entities.
+		if flow := &ev.plan.Produce[i]; flow.Encodes() && !flow.Value.UsesEntity() {
 			notes = append(notes, fmt.Sprintf("loadscript checks each record of %s against its schema under load, which is slow "+
 				"for a large schema: to move that work before the run, pass --pool 100, or in a script give the generator pool = 100",
 				flow.Topic.Name))

@@ -215,3 +215,33 @@ func TestLifecycleInSegments(t *testing.T) {
 		}
 	})
 }
+
+func TestStepsTakeTheArgumentsOfAProducer(t *testing.T) {
+	t.Parallel()
+	p := scripted(t, `lifecycle(
+    step("open", t, value = {"at": gen.now("unix_ms")}, producers = 3, next = "late"),
+    step("late", t, value = {"at": gen.now("unix_ms")}, timestamp = timestamps.uniform("-2h", "-1h"), acks = "1", next = "erase"),
+    step("erase", t, value = None, transaction = txn(records = 5), headers = {"last": "yes"}),
+    key = gen.entity(gen.uuid()), producers = 2), stages = [hold("1s", "40/s"), hold("30s", "0/s")]`, plan.Defaults{})
+	sc, records := traffic(t, p)
+	byKey := map[string][]*kgo.Record{}
+	for _, r := range records {
+		byKey[string(r.Key)] = append(byKey[string(r.Key)], r)
+	}
+	if sc.Totals.Entities != (report.Entities{Started: 40}) || len(byKey) != 40 {
+		t.Fatalf("%d keys, entities %+v", len(byKey), sc.Totals.Entities)
+	}
+	for key, list := range byKey {
+		if len(list) != 3 {
+			t.Fatalf("%s has %d records", key, len(list))
+		}
+		open, late, erase := list[0], list[1], list[2]
+		age := open.Timestamp.Sub(late.Timestamp)
+		if age < 59*time.Minute || age > 2*time.Hour || string(late.Value) != fmt.Sprintf(`{"at":%d}`, late.Timestamp.UnixMilli()) {
+			t.Errorf("%s is %s late, with the timestamp %d", late.Value, age, late.Timestamp.UnixMilli())
+		}
+		if erase.Value != nil || !erase.Attrs.IsTransactional() || open.Attrs.IsTransactional() || erase.Headers[0].Key != "last" {
+			t.Errorf("the last record is %+v", erase)
+		}
+	}
+}

@@ -218,3 +218,16 @@ func TestCaptureRetriesIfTheBrokerIsDownWhenItsRangeEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestReplayTakesTheArgumentsOfAProducer(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		got := newRecording(t).replay(t, `replay("c", to = copy, partition = 1, timestamp = "-3h")`)
+		misplaced := func(r *kgo.Record) bool {
+			return r.Partition != 1 || time.Since(r.Timestamp).Round(time.Minute) != 3*time.Hour
+		}
+		if i := slices.IndexFunc(got, misplaced); len(got) != 60 || i >= 0 {
+			t.Errorf("record %d of %d has another partition or time", i, len(got))
+		}
+	})
+}

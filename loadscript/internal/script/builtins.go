@@ -19,7 +19,7 @@ const smokeExample = `scenario("smoke", produce("orders"), rate = "1k/s", durati
 
 // builtins lists every function that a script can call, in documentation order.
 var builtins = slices.Concat(scenarioTables, replayTables, stageTables, executorTables, valueTables, entityTables,
-	faultTables, checkTables, settingTables)
+	distributionTables, faultTables, invariantTables, checkTables, settingTables)
 
 var clientIDParam = Param{Name: "client_id", Type: optional(typeString), Default: starlark.None, Example: `"checkout"`,
 	Doc: "client.id of the flow's clients, which selects their quota; None: a name that starts with loadscript-"}
@@ -100,12 +100,13 @@ var scenarioTables = []*Builtin{
 		Params: append([]Param{
 			{Name: "topic", Type: typeTopics,
 				Doc: "destination: a name or a topic(…); a list makes one flow for each topic, and divides rate and weight among them"},
+			producerParams[0], // A second positional argument most likely means producers.
 			{Name: "value", Type: typeRecordValue, Default: defaultValue, Doc: valueDoc},
 			{Name: "key", Type: typeKey, Default: starlark.None,
 				Doc: "a generator such as keys.zipf(1000), gen.uuid() or gen.avro(…), a dict or a constant string; None: no key"},
 			{Name: "rate", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit, Doc: ownRateDoc, Example: `"50/s"`},
 			weightParam,
-		}, producerParams...),
+		}, producerParams[1:]...),
 	},
 	{
 		Name: "consume", Since: since, Max: 1, Returns: "a flow, for scenario()", build: buildConsume,
@@ -204,8 +205,8 @@ var scenarioTables = []*Builtin{
 	},
 }
 
-// checkTables define invariants, thresholds and trends.
-var checkTables = []*Builtin{
+// invariantTables define the invariants.
+var invariantTables = []*Builtin{
 	invariantTable(plan.NoLoss, "Every acknowledged record is delivered."),
 	invariantTable(plan.NoDuplicates, "No record appears in the log twice."),
 	invariantTable(plan.InOrder, "Each producer's records are delivered in send order within a partition."),
@@ -223,6 +224,10 @@ var checkTables = []*Builtin{
 		"A read_committed consumer receives every record of committed transactions and none of aborted ones."),
 	invariantTable(plan.CommittedOffsets,
 		"A group never commits beyond the records delivered to it, and never resumes before a committed offset."),
+}
+
+// checkTables define thresholds and trends.
+var checkTables = []*Builtin{
 	{
 		Name: "threshold", Since: since, Max: 1, Returns: "a threshold, for scenario(thresholds = …)", build: buildThreshold,
 		Doc:     "A threshold with options. A plain string is enough if none is needed.",

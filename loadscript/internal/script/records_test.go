@@ -23,6 +23,7 @@ func TestPlainAndRealisticValues(t *testing.T) {
 		`value = [gen.name(), gen.name("last")]`:                 `-\|\["[A-Z]\w+ [A-Z]\w+","[A-Z]\w+"\]`,
 		`key = gen.email(), value = [gen.email("a.b")]`:          `[a-z]+\.[a-z]+\d+@example\.\w+\|\["[\w.]+@a\.b"\]`,
 		`value = gen.list({"n": gen.int(1, 9)}, 2)`:              `-\|\[{"n":\d},{"n":\d}\]`,
+		`value = None, key = "k"`:                                `k\|-`,
 		`value = gen.seq(start = 700)`:                           `-\|7\d\d`,
 		`key = gen.int32(258), value = gen.int64(1 << 56)`:       `\x00\x00\x01\x02\|\x01\x00{7}`,
 		`key = keys.zipf(9, format = "int64"), value = "v"`:      `\x00{7}[\x00-\x08]\|v`,

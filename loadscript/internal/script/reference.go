@@ -7,7 +7,7 @@ type Reference struct {
 	Builtins []*Builtin // every built-in of scripts, in documentation order
 
 	// The same built-ins by subject.
-	Scenarios, Stages, Executors, Values, Faults, Checks, Settings []*Builtin
+	Scenarios, Stages, Executors, Values, Distributions, Faults, Invariants, Checks, Settings []*Builtin
 
 	Tests   []*Builtin // the extra built-ins of test files
 	Modules []Module
@@ -23,6 +23,7 @@ func Language() Reference {
 		Builtins:  builtins,
 		Scenarios: slices.Concat(scenarioTables, replayTables), Stages: stageTables, Executors: executorTables,
 		Values: slices.Concat(valueTables, entityTables), Faults: faultTables, Checks: checkTables, Settings: settingTables,
+		Distributions: distributionTables, Invariants: invariantTables,
 		Tests: testTables, Modules: moduleDocs, Example: smokeExample,
 	}
 }

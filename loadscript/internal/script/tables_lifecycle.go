@@ -12,7 +12,6 @@ import (
 
 const (
 	sinceLifecycles = "0.9"
-	forAfter        = "a distribution of delays, for step(after = …)"
 
 	wantDelay = `a duration such as "2s", or a distribution such as delays.uniform("1s", "5s")`
 	wantNext  = `a step's name, or a dict of names and weights such as {"paid": 90, "cancelled": 10}`
@@ -64,7 +63,7 @@ var stepTable = &Builtin{
 	}, producerParams...),
 }
 
-// entityTables define the fields and the delays of entities.
+// entityTables define the fields of entities.
 var entityTables = []*Builtin{
 	{
 		Name: "gen.entity", Since: sinceLifecycles, Max: 1, build: buildEntity,
@@ -73,22 +72,6 @@ var entityTables = []*Builtin{
 			`Use one field as order["id"], or all of them as dict(order, status = "paid").`,
 		Example: `gen.entity({"id": gen.uuid(), "amount": gen.int(1, 500)})`,
 		Params:  []Param{{Name: "fields", Type: typeValue, Doc: "a dict of generators, or one generator", Example: "gen.uuid()"}},
-	},
-	{
-		Name: "delays.uniform", Since: sinceLifecycles, Max: 2, Returns: forAfter, build: buildDelays,
-		Doc: "Uniformly distributed delays.", Example: `delays.uniform("1s", "5s")`,
-		Params: []Param{
-			{Name: "shortest", Type: typeDuration, Doc: "the shortest delay", Example: `"1s"`},
-			{Name: "longest", Type: typeDuration, Doc: "the longest delay", Example: `"5s"`},
-		},
-	},
-	{
-		Name: "delays.lognormal", Since: sinceLifecycles, Returns: forAfter, build: buildDelays,
-		Doc: "Delays that are mostly short, with a long tail. It ends at ten times p99.", Example: `delays.lognormal(p50 = "2s", p99 = "1m")`,
-		Params: []Param{
-			{Name: "p50", Type: typeDuration, Doc: "half of the delays are longer", Example: `"2s"`},
-			{Name: "p99", Type: typeDuration, Doc: "1 % of the delays are longer", Example: `"1m"`},
-		},
 	},
 }
 

@@ -12,7 +12,7 @@ import (
 
 const forValue = "a generator, for a value, key or header, or inside another generator"
 
-// valueTables define value generators, size distributions and key distributions.
+// valueTables define value generators and key distributions.
 var valueTables = []*Builtin{
 	{
 		Name: "gen.bytes", Since: since, Max: 1, Returns: forValue, build: buildBytes,
@@ -235,19 +235,6 @@ var valueTables = []*Builtin{
 	binaryTable(32, "IntegerSerializer"),
 	binaryTable(64, "LongSerializer"),
 
-	sizesTable("sizes.uniform", "Uniformly distributed sizes.", `sizes.uniform("100B", "2KiB")`, 2,
-		Param{Name: "smallest", Type: typeSize, Doc: "minimum, inclusive", Example: `"100B"`},
-		Param{Name: "largest", Type: typeSize, Doc: "maximum, inclusive", Example: `"2KiB"`}),
-	sizesTable("sizes.normal", "Normally distributed sizes, at least 1B.", `sizes.normal("1KiB", "200B")`, 2,
-		Param{Name: "mean", Type: typeSize, Doc: "the mean"},
-		Param{Name: "sd", Type: typeSize, Doc: "the standard deviation", Example: `"200B"`}, sizesMax),
-	sizesTable("sizes.lognormal", "Log-normally distributed sizes: mostly small, with a long tail.",
-		`sizes.lognormal(p50 = "600B", p99 = "8KiB")`, 0,
-		Param{Name: "p50", Type: typeSize, Doc: "median size", Example: `"600B"`},
-		Param{Name: "p99", Type: typeSize, Doc: "99th percentile size", Example: `"8KiB"`}, sizesMax),
-	sizesTable("sizes.mix", "A weighted mix of sizes.", `sizes.mix({"1KiB": 0.9, "64KiB": 0.1})`, 1,
-		Param{Name: "weights", Type: typeMix, Doc: "sizes and their relative weights", Example: `{"1KiB": 0.9, "64KiB": 0.1}`}),
-
 	keysTable("keys.sequential", "Sequential keys 0, 1, 2, … across all producers of the flow. Keys are unique until n is reached.",
 		"keys.sequential()", 1,
 		Param{Name: "n", Type: optional(typeKeyCount), Default: starlark.None,
@@ -263,17 +250,6 @@ var valueTables = []*Builtin{
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
 		Param{Name: "share", Type: typePercent, Default: starlark.Float(0.8),
 			Doc: "fraction of the records that use hot keys", Example: "0.8"}, keyFormat),
-
-	timestampsTable("timestamps.uniform", "Event times that are out of order within a bound.", `timestamps.uniform("-30s", "0s")`, 2,
-		Param{Name: "earliest", Type: typeSigned, Doc: "relative to the send time; the past is negative"},
-		Param{Name: "latest", Type: typeSigned, Doc: "relative to the send time", Example: `"0s"`}),
-	timestampsTable("timestamps.lognormal", "Event times that are mostly recent, with a long tail. It ends at ten times p99.",
-		`timestamps.lognormal(p50 = "-1s", p99 = "-2m")`, 0,
-		Param{Name: "p50", Type: typeSigned, Doc: "half of the events are older", Example: `"-1s"`},
-		Param{Name: "p99", Type: typeSigned, Doc: "1 % of the events are older", Example: `"-2m"`}),
-	timestampsTable("timestamps.mix", "A weighted mix of event times, such as a share of late events.",
-		`timestamps.mix({"0s": 95, "-10m": 5})`, 1,
-		Param{Name: "weights", Type: typeTimeMix, Doc: "times relative to the send time, and their relative weights"}),
 }
 
 // encodedParams are shared by the schema-encoded generators.
@@ -289,8 +265,6 @@ var (
 	keyCount     = Param{Name: "n", Type: typeKeyCount, Doc: "number of keys", Example: "100000"}
 	keyFormat    = Param{Name: "format", Type: choice("format", plan.KeyFormats), Default: starlark.String("text"), Example: `"int64"`,
 		Doc: "how key 7 is written: as key-7, as 7, which is a number in JSON, or in binary as by Kafka's IntegerSerializer or LongSerializer"}
-	sizesMax = Param{Name: "max", Type: optional(typeSize), Default: starlark.None,
-		Doc: "clamp larger sizes to this; None: the largest value that fits a batch, or 1KiB for a key", Example: `"64KiB"`}
 )
 
 func leafTable(name, doc, example string) *Builtin {
@@ -306,11 +280,6 @@ func binaryTable(bits int, serializer string) *Builtin {
 		Example: name + "(gen.int(1, 1000))",
 		Params:  []Param{{Name: "value", Type: typeItem, Doc: "a generator of integers, such as gen.seq() or a column of a file"}},
 		build:   func(c *call) (any, error) { return buildBinary(c, bits) }}
-}
-
-func sizesTable(name, doc, example string, positional int, params ...Param) *Builtin {
-	return &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
-		Returns: "a size distribution, for any size of values", build: buildSizes}
 }
 
 func keysTable(name, doc, example string, positional int, params ...Param) *Builtin {

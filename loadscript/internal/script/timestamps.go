@@ -21,11 +21,6 @@ var (
 		unpack: func(c *conv, v starlark.Value) any { return signedDuration(c, v) }}
 )
 
-func timestampsTable(name, doc, example string, positional int, params ...Param) *Builtin {
-	return &Builtin{Name: name, Doc: doc, Example: example, Max: positional, Params: params, Since: since,
-		Returns: "a distribution of times, for produce(timestamp = …) or gen.now(offset = …)", build: buildTimestamps}
-}
-
 func buildTimestamps(c *call) (any, error) {
 	t := &plan.Timestamps{}
 	_, kind, _ := cutMember(c.table.Name)

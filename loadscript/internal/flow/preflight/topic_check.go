@@ -196,7 +196,7 @@ func (c *Check) check(s *plan.Scenario, w writer) error {
 	for i := range samples {
 		sent.Add(&samples[i])
 	}
-	if flow.Replay != nil && !c.opts.SkipTopicCheck {
+	if r := flow.Replay; r != nil && !c.opts.SkipTopicCheck {
 		if err := c.checkReplay(flow, sent, held, partitions); err != nil {
 			return err
 		}

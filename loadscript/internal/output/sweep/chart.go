@@ -14,7 +14,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/output/compare"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // The chart has its own background, so it stays legible on a page whose theme differs from the browser's.

@@ -18,7 +18,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
-	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
 // Options configures a sweep.

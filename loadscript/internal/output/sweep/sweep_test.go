@@ -5,8 +5,10 @@ import (
 	"encoding/csv"
 	"encoding/xml"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +24,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/runner"
+	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -466,4 +469,28 @@ func TestRefusedSweepKeepsEarlierFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFindsCapacityForALifecycle(t *testing.T) {
+	t.Parallel()
+	// An entity has three records, of which the last is due after more than the measured 3 s.
+	const capacity = 120
+	loaded, err := script.Load(t.Context(), script.Options{Path: "s.star", Source: []byte(`
+v = gen.bytes(100)
+scenario("s", lifecycle(step("a", "t", value = v, next = "b"), step("b", "t", value = v, next = "c"), step("c", "t", value = v, after = "4s"),
+    key = gen.entity(gen.uuid())), stages = [hold("3s", "25/s"), hold("1m", "0/s")])`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckPlan(loaded.Plan); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s, f := mocked(t, mock.Options{Capacity: capacity, Network: &mock.Network{}}, loaded.Plan, Options{MaxRate: 100})
+		text := s.summaryText(0)
+		if f.highest == nil || math.Abs(3*f.highest.rate/capacity-1) > 0.15 || !strings.HasSuffix(f.String(), " records/s)") ||
+			!regexp.MustCompile(`25.0 entities/s \(75.0 records/s\) +7\d.\d records/s`).MatchString(text) {
+			t.Errorf("want %d records/s within 15 %%:\n%s", capacity, text)
+		}
+	})
 }

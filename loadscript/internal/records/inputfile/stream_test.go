@@ -93,3 +93,20 @@ func FuzzStream(f *testing.F) {
 		}
 	})
 }
+
+func TestStreamReadsDecimalCommasOfLaterChunks(t *testing.T) {
+	file := "id;price\n" + strings.Repeat("a;1.000\n", 100) + "b;2,5\n"
+	l := Layout{Name: "a.csv", Records: "lines", JSON: true, Types: map[string]string{"price": "number"}}
+	s, err := NewStream(strings.NewReader(file), l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.size = 64
+	if l.Types, err = s.InferTypes(); err != nil {
+		t.Fatal(err)
+	}
+	want := strings.Repeat(`{"id":"a","price":1000} `, 100) + `{"id":"b","price":2.5}`
+	if got := joined(streamAll(file, l, 64)); got != want {
+		t.Errorf("got %s", got)
+	}
+}

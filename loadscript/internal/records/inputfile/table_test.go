@@ -62,7 +62,11 @@ func TestObjects(t *testing.T) {
 		{",a\n0,x\n", nil, `{"column1":0,"a":"x"}`},
 		{"a;b\n1;2,5\n", nil, `{"a":1,"b":"2,5"}`},
 		{"a,b,c\n1,2,3\n", map[string]string{"a": "omit", "c": "string"}, `{"b":2,"c":"3"}`},
-		{"Title\na;b\n1;2,5\n", map[string]string{"b": "number"}, `error: line 3 has "2,5" in column "b", which is not a number`},
+		{"b;\n569,07;\n1.234;\n-1.234,5;\n 7 ;\n1,5E+3;\n", map[string]string{"b": "number"},
+			`{"b":569.07} {"b":1234} {"b":-1234.5} {"b":7} {"b":1.5E+3}`},
+		{"a;b\n1,5;1.234\n;2\n", map[string]string{"a": "number", "b": "number"}, `{"a":1.5,"b":1.234} {"a":null,"b":2}`},
+		{"a;b\n1;2,5\n2;3.5\n", map[string]string{"b": "number"}, `error: line 3 has "3.5" in column "b", whose other numbers`},
+		{"Title\na\tb\n1\t2,5\n", map[string]string{"b": "number"}, `error: line 3 has "2,5" in column "b", which is not a number`},
 		{"a,b\n1,2\n", map[string]string{"c": "bool"}, `error: has no column "c": its header is ["a" "b"]`},
 		{"a,a\n1,2\n", nil, `error: has two columns named "a"`},
 		{"a,b\n1,2\n3,4\n5,Doe, J\n", nil, "error: line 4 has 3 cells"},
@@ -110,6 +114,7 @@ func TestTotalRow(t *testing.T) {
 	for _, c := range []struct{ text, want, note string }{
 		{"Sales\n\nsku,n\na,0.1\nb,0.2\n\nTotal,0.3\n", `{"sku":"a","n":0.1} {"sku":"b","n":0.2}`, "line 7 is skipped"},
 		{"id;n\r\n1;x\r\n2;y\r\nSumme:;\r\n", `{"id":1,"n":"x"} {"id":2,"n":"y"}`, "line 4 is skipped"},
+		{"id;n\na;1.000,5\nb;2,5\nSumme;1.003,0\n", `{"id":"a","n":"1.000,5"} {"id":"b","n":"2,5"}`, "line 4 is skipped"},
 		{"brand,n\nShell,1\nTotal,5\n", `{"brand":"Shell","n":1} {"brand":"Total","n":5}`, `line 3 starts with "Total" but is sent`},
 		{"sku,n\na,1\nb,1\n", `{"sku":"a","n":1} {"sku":"b","n":1}`, ""},
 	} {

@@ -14,18 +14,21 @@ import (
 var pageParts = []struct {
 	title, text string
 	tables      []*script.Builtin
+	// brief chapters have one table, instead of a section for each built-in.
+	brief bool
 }{
 	{"Scenarios and flows", "A scenario is one load test, and its flows are the producers and consumers. A plain name refers to a topic with the\nbroker's defaults.",
-		language.Scenarios},
+		language.Scenarios, false},
 	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.spike(\"1k/s\", \"9k/s\") + [hold(\"1m\", \"5k/s\")]`.",
-		language.Stages},
-	{"Executors, warm-up and clusters", "", language.Executors},
-	{"Values, sizes and keys", "Random values are new in each run, unless a seed is given. The same script, parameters and seed give the same records on any machine.", language.Values},
+		language.Stages, false},
+	{"Executors, warm-up and clusters", "", language.Executors, false},
+	{"Values and keys", "Random values are new in each run, unless a seed is given. The same script, parameters and seed give the same records on any machine.", language.Values, false},
+	{"Distributions", "Three modules have the same distributions for different quantities.", language.Distributions, true},
 	{"Targets and faults", "A target selects the broker or client that a fault affects. It is resolved when the fault starts, so a script cannot\ninspect or compare it. A fault that the cluster does not support is a script error, reported before the run starts.",
-		language.Faults},
-	{"Invariants, thresholds and trends",
-		"Invariants verify every record, thresholds limit metrics, and trends limit how fast metrics change.", language.Checks},
-	{"Parameters and durations", "", language.Settings},
+		language.Faults, false},
+	{"Invariants", "Invariants verify every record. List them as in `scenario(verify = [no_loss(), in_order()])`.", language.Invariants, true},
+	{"Thresholds and trends", "Thresholds limit metrics, and trends limit how fast metrics change.", language.Checks, false},
+	{"Parameters and durations", "", language.Settings, false},
 }
 
 // pageScript is the page's opening example; a test evaluates it.
@@ -70,7 +73,11 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 		if part.text != "" {
 			fmt.Fprintf(w, "%s\n\n", part.text)
 		}
-		writeChapter(w, part.title, part.tables)
+		if part.brief {
+			writeBriefChapter(w, part.tables)
+		} else {
+			writeChapter(w, part.title, part.tables)
+		}
 	}
 	pageMetrics(w)
 	for _, t := range docTopics {
@@ -98,7 +105,11 @@ func pageContents(w io.Writer) {
 	for _, part := range pageParts {
 		var names []string
 		for _, t := range part.tables {
-			names = append(names, fmt.Sprintf("[`%s`](#%s)", t.Name, anchor(t.Name)))
+			heading := t.Name
+			if part.brief {
+				heading = part.title
+			}
+			names = append(names, fmt.Sprintf("[`%s`](#%s)", t.Name, anchor(heading)))
 		}
 		fmt.Fprintf(w, "* **%s**: %s\n", part.title, strings.Join(names, " "))
 	}
@@ -152,6 +163,44 @@ func writeChapter(w io.Writer, title string, builtins []*script.Builtin) {
 		fmt.Fprintf(w, "\n\n```python\n%s\n```\n\n", t.Example)
 		writeArguments(w, t, title, rows)
 	}
+}
+
+// writeBriefChapter writes a table with one row for all built-ins that have the same description. It then gives what each
+// module returns, with examples, and the optional arguments.
+func writeBriefChapter(w io.Writer, builtins []*script.Builtin) {
+	var docs, modules, optional []string
+	calls, examples := map[string][]string{}, map[string][]string{}
+	for _, t := range builtins {
+		docs, calls[t.Doc] = appendNew(docs, t.Doc), append(calls[t.Doc], "`"+signature(t)+"`")
+		if module, _, isMember := strings.Cut(t.Name, "."); isMember {
+			line := fmt.Sprintf("* `%s` gives %s", module, t.Returns)
+			modules, examples[line] = appendNew(modules, line), append(examples[line], "`"+t.Example+"`")
+		}
+		for i, p := range t.Params {
+			if p.Default != nil {
+				optional = appendNew(optional, argumentRow(t, i))
+			}
+		}
+	}
+
+	fmt.Fprint(w, "| function | description |\n|---|---|\n")
+	for _, doc := range docs {
+		fmt.Fprintf(w, "| %s | %s |\n", strings.Join(calls[doc], "<br>"), cell(doc))
+	}
+	fmt.Fprintln(w)
+	for _, line := range modules {
+		fmt.Fprintf(w, "%s: %s.\n", line, strings.Join(examples[line], ", "))
+	}
+	if len(optional) > 0 {
+		fmt.Fprintf(w, "\n%s%s\n", argumentHeader, strings.Join(optional, ""))
+	}
+}
+
+func appendNew(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
 }
 
 // movable reports whether parameter i can leave its built-in's table without hiding the order of the positional ones.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,12 @@ func TestPageIsComplete(t *testing.T) {
 	var page strings.Builder
 	Page(&page)
 	for _, b := range language.Builtins {
+		if slices.Contains(language.Distributions, b) || slices.Contains(language.Invariants, b) {
+			if strings.Count(page.String(), "`"+signature(b)+"`") != 1 || strings.Count(page.String(), "| "+b.Doc+" |") != 1 {
+				t.Errorf("%s or its description is not in exactly one row", b.Name)
+			}
+			continue
+		}
 		if n := strings.Count(page.String(), "### `"+b.Name+"`\n"); n != 1 {
 			t.Errorf("%s appears on the page %d times", b.Name, n)
 		}
