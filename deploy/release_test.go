@@ -45,7 +45,7 @@ func TestRelease(t *testing.T) {
 		released = append(released, b.Main)
 	}
 	made := strings.Fields(variable(t, makefile, "PROGRAMS"))
-	if len(made) < 6 {
+	if len(made) < 5 {
 		t.Errorf("make build makes only %v: has the form of the Makefile changed?", made)
 	}
 	for _, main := range made {

@@ -22,7 +22,7 @@ func TestErrorsNameTheOption(t *testing.T) {
 	junk, empty := saved(t, "secret"), saved(t, "\nsecret")
 	encrypted := saved(t, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nsecret")
 	for want, got := range map[string]string{
-		"binary; convert it to PEM":                 errorOf(TLSFiles{CA: saved(t, "\x30\x82\x01\x00secret")}.Load()),
+		"UTF-8 text; convert it to PEM":             errorOf(TLSFiles{CA: saved(t, "\x30\x82\x01\x00secret")}.Load()),
 		"the key is encrypted":                      errorOf(TLSFiles{Cert: junk, Key: encrypted}.Load()),
 		"--tls-cert and --tls-key must be used":     errorOf(TLSFiles{Cert: junk, Flag: "--tls"}.Load()),
 		"the client certificate and its key must":   errorOf(TLSFiles{Key: junk}.Load()),

@@ -128,6 +128,7 @@ func TestClusterReplacesCA(t *testing.T) {
 	c.Brokers[2].Reload()
 
 	impostor := trustingOld.Clone()
+	impostor.InsecureSkipVerify = true // It does not name the CAs that it trusts, so the broker presents its new certificate.
 	impostor.Certificates = []tls.Certificate{harness.LoadKeyPair(t, filepath.Join(old, certs.ServerFile),
 		filepath.Join(old, certs.ServerKeyFile))}
 	open, err := tls.Dial("tcp", c.Brokers[0].Address("BROKERS").String(), impostor)
