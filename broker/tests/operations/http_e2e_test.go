@@ -149,7 +149,8 @@ func everyNameIsDocumented(t *testing.T, scraped string) {
 		}
 	}
 	for _, d := range append(append([]*metrics.Def{}, metrics.Native...), metrics.Kafka...) {
-		if !served[d.Name] {
+		// Only a replica on a slow disk has these series, which package cluster tests.
+		if !served[d.Name] && !strings.HasPrefix(d.Name, "streambus_partition_unflushed_committed_") {
 			t.Errorf("%s is documented and not served", d.Name)
 		}
 	}
