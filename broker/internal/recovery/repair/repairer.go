@@ -222,10 +222,10 @@ func (r *Repairer) inspect(ctx context.Context, a Action) (outcome func()) {
 	}
 	var got rpc.ReplicaReport
 	body, err := r.call(ctx, a.Broker, rpc.CallInspectReplica, rpc.InspectReplica{Topic: a.Topic, Index: a.Index, Verify: a.Verify})
-	if err == nil {
-		err = rpc.Decode(body, &got)
+	var report Report // A broker that does not answer is no witness of an intact copy.
+	if err == nil && rpc.Decode(body, &got) == nil {
+		report = Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
 	}
-	report := Report{Intact: got.Intact, Verified: got.Verified, End: got.End}
 	return func() { r.core.Inspected(time.Now(), a, report) }
 }
 
