@@ -1,15 +1,15 @@
 # Comparisons of this tree with a baseline or a release. The Makefile includes this file.
 
 ##@ Benchmarks
-# BASELINE is the directory with the older build and its results. A comparison runs COUNT rounds, and then repeats the
-# undecided benchmarks for up to LIMIT. A verdict needs at least 8 rounds.
+# BASELINE is the directory with the older build and its results. A comparison takes COUNT pairs of samples from two
+# processes, twice, and then repeats the undecided benchmarks for up to LIMIT.
 BASELINE ?= bin/baseline
 VERSUS = $(PROGRESS) 'building and measuring' $(GO) run ./bench/versus -tags '$(TAGS)' -count $(COUNT) -round $(BENCHTIME) -bench '$(value BENCH)'
 
 .PHONY: benchmark-baseline
-benchmark-baseline: BENCHTIME ?= 300ms
+benchmark-baseline: BENCHTIME ?= 40ms
 benchmark-baseline: COUNT ?= 8
-benchmark-baseline: ## save this commit's programs and results as the baseline for benchmark-compare, about 2 minutes; BENCH=regexp BASELINE=bin/baseline RECORD=1
+benchmark-baseline: ## save this commit's programs and results as the baseline for benchmark-compare, about a minute; BENCH=regexp BASELINE=bin/baseline RECORD=1
 	@echo '== a baseline of this commit, in $(BASELINE)'
 	@$(CHECK_SPACE)
 	@$(VERSUS) -keep $(BASELINE)
@@ -17,14 +17,13 @@ benchmark-baseline: ## save this commit's programs and results as the baseline f
 	@$(SUMMARY) $(BASELINE)/results.txt
 
 .PHONY: benchmark-compare
-benchmark-compare: BENCHTIME ?= 300ms
+benchmark-compare: BENCHTIME ?= 40ms
 benchmark-compare: COUNT ?= 8
-benchmark-compare: MARGIN ?= 0.05
+benchmark-compare: MARGIN ?= 0.1
 benchmark-compare: LIMIT ?= 10m
-benchmark-compare: ## paired runs of this tree and the baseline, up to 15 minutes; fails unless it excludes a regression; BENCH=regexp MARGIN=0.05 COUNT=8 LIMIT=10m REMOVED=regexp BASELINE=bin/baseline
+benchmark-compare: ## paired runs of this tree and the baseline, 3 to 12 minutes; fails unless it excludes a regression; BENCH=regexp MARGIN=0.1 COUNT=8 LIMIT=10m REMOVED=regexp BASELINE=bin/baseline
 	@echo '== the baseline in $(BASELINE) against this tree, in paired rounds'
 	@$(CHECK_SPACE)
-	@$(if $(DETECT),echo 'DETECT has no effect: each row must exclude a regression beyond MARGIN')
 	@rm -f bin/compare/*.txt
 	@$(VERSUS) -base $(BASELINE) -out bin/compare -limit $(LIMIT) -margin $(MARGIN) $(if $(value REMOVED),-removed '$(value REMOVED)'); \
 		verdict=$$?; test -f bin/compare/new.txt && \

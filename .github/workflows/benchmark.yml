@@ -18,7 +18,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  MARGIN: "0.10" # of a shared machine; on one of your own 0.05 will do
+  MARGIN: "0.10"
   LIMIT: 30m # for repeating undecided benchmarks
 
 jobs:

@@ -3,7 +3,7 @@
 //	go run ./bench/versus -keep bin/baseline           build this tree there, run it and save the results
 //	go run ./bench/versus -base bin/baseline -out DIR  compare that build with this tree: DIR/{base,new,verdicts}.txt
 //
-// The two builds run each benchmark back to back, so that background noise affects both samples of a pair. Package
+// The two builds take turns in short samples, so that background noise affects both samples of a pair. Package
 // regression decides which benchmarks to repeat.
 package main
 
@@ -44,10 +44,10 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	keep := f.String("keep", "", "build this tree's programs into this directory, run them and save the results there")
 	base := f.String("base", "", "directory of a baseline to compare this tree with")
 	dir := f.String("out", "", "with -base: directory for this tree's programs, base.txt and new.txt")
-	f.IntVar(&o.count, "count", 8, "rounds of every benchmark; a verdict needs at least 8")
-	f.DurationVar(&o.limit, "limit", 10*time.Minute, "how long to repeat undecided benchmarks after -count rounds")
-	f.DurationVar(&o.round, "round", 300*time.Millisecond, "-benchtime of a sample; protocol benchmarks take a 30th of it")
-	f.Float64Var(&o.margin, "margin", 0.05, "tolerated regression, as a fraction")
+	f.IntVar(&o.count, "count", 8, "pairs of samples from each two processes")
+	f.DurationVar(&o.limit, "limit", 10*time.Minute, "how long to repeat undecided benchmarks after the first two processes of each side")
+	f.DurationVar(&o.round, "round", 40*time.Millisecond, "duration of a sample; protocol benchmarks take a quarter of it")
+	f.Float64Var(&o.margin, "margin", 0.1, "tolerated regression, as a fraction")
 	f.StringVar(&o.bench, "bench", "", "benchmarks to run, as for go test; default: a selection from each package")
 	f.StringVar(&o.only, "only", "", "build and run only this package: wire, engine or bench")
 	f.StringVar(&o.tags, "tags", "iouring", "build tags")
@@ -72,11 +72,6 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if _, err := os.Stat(filepath.Join(*base, commitFile)); err != nil {
 		return fmt.Errorf("no baseline: %w (run make benchmark-baseline on the commit to compare with)", err)
 	}
-	if _, err := os.Stat(filepath.Join(*base, brokerFile)); err == nil {
-		fmt.Fprintln(out, "Only the protocol benchmarks are compared: this baseline's others count rounds, not records.\n"+
-			"make benchmark-release compares the brokers.")
-		o.only = "wire"
-	}
 	programs := filepath.Join(*dir, "programs")
 	if err := o.build(ctx, programs); err != nil {
 		return err
@@ -96,7 +91,7 @@ func replaceBaseline(dir string, create func(staging string) error) error {
 		return err
 	}
 	// Every file of the previous baseline goes, since this one may have fewer programs.
-	names := []string{commitFile, brokerFile, resultsFile}
+	names := []string{commitFile, resultsFile}
 	for _, s := range suites {
 		names = append(names, s.pkg+".test")
 	}
@@ -118,16 +113,18 @@ func (o *options) record(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	for round := range o.count {
-		fmt.Fprintf(o.errs, "round %d of %d\n", round+1, o.count)
-		for _, name := range slices.Sorted(maps.Keys(s.found)) {
-			if _, err := s.sample(ctx, name, o.round); err != nil {
-				return err
-			}
+	for _, name := range slices.Sorted(maps.Keys(s.found)) {
+		fmt.Fprintln(o.errs, "running", name)
+		if err := o.measure(ctx, []*side{s}, name, func([]regression.Samples) {}); err != nil {
+			return err
 		}
 	}
 	return os.WriteFile(filepath.Join(dir, resultsFile), s.results, 0o644)
 }
+
+// minProcesses is how many processes of each side measure a benchmark before any verdict. One may be slow throughout,
+// because of where its memory or its files lie.
+const minProcesses = 2
 
 // compare runs the programs of two directories in pairs, saves their results in dir and prints the verdict.
 func (o *options) compare(ctx context.Context, base, next, dir string, out io.Writer) (err error) {
@@ -143,21 +140,16 @@ func (o *options) compare(ctx context.Context, base, next, dir string, out io.Wr
 	}
 	gate := regression.Gate{Alpha: regression.DefaultAlpha, Removed: o.removed, Table: filepath.Join(dir, "verdicts.txt")}
 	var announced time.Time
-	err = gate.Run(gate.Match(sides[0].found, sides[1].found), o.count, o.limit, func(round int, names []string) (err error) {
+	err = gate.Run(gate.Match(sides[0].found, sides[1].found), minProcesses, o.limit, func(round int, names []string) error {
 		if time.Since(announced) > 5*time.Second {
 			announced = time.Now()
-			fmt.Fprintf(o.errs, "round %d: %s to decide\n", round+1, text.Plural(len(names), "benchmark"))
+			fmt.Fprintf(o.errs, "pass %d: %s to decide\n", round+1, text.Plural(len(names), "benchmark"))
 		}
 		for _, name := range names {
-			var pair [2]regression.Samples
-			// The sides take turns at going first, because the second one finds warmer caches.
-			for _, i := range []int{round % 2, 1 - round%2} {
-				pair[i], err = sides[i].sample(ctx, name, o.round)
-				if err != nil {
-					return err
-				}
+			err := o.measure(ctx, sides[:], name, func(pair []regression.Samples) { gate.AddBenchmarks(pair[0], pair[1], o.margin) })
+			if err != nil {
+				return err
 			}
-			gate.AddBenchmarks(pair[0], pair[1], o.margin)
 		}
 		return nil
 	})

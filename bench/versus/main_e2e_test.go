@@ -19,7 +19,12 @@ import (
 func fake(t *testing.T, root, name string, ns int) string {
 	t.Helper()
 	dir := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\n[ $4 = None ] && exit\nprintf %s >>%s/order\necho BenchmarkX/y=1-2 1 %d ns/op\n", name, root, ns)
+	// The arguments end with the count. Every other result has the time of a pause.
+	script := fmt.Sprintf(`#!/bin/sh
+[ $4 = None ] && exit
+[ $9 = 1 ] || printf %s >>%s/order
+for i in $(seq $9); do echo BenchmarkX/y=1-2 1 $((i %% 2 && $9 > 1 ? 999 : %d)) ns/op; done
+`, name, root, ns)
 	for file, text := range map[string]string{"wire.test": script, commitFile: name} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o755); err != nil {
 			t.Fatal(err)
@@ -31,17 +36,17 @@ func fake(t *testing.T, root, name string, ns int) string {
 func TestSidesAlternateUntilTheVerdict(t *testing.T) {
 	for ns, want := range map[int]error{100: nil, 110: regression.ErrWorse} {
 		out := t.TempDir()
-		o := options{count: 1, limit: math.MaxInt64, margin: .05, only: "wire", errs: io.Discard}
+		o := options{count: 2, limit: math.MaxInt64, margin: .05, only: "wire", errs: io.Discard}
 		if err := o.compare(t.Context(), fake(t, out, "A", 100), fake(t, out, "B", ns), out, io.Discard); !errors.Is(err, want) {
 			t.Fatalf("%d ns: %v, want %v", ns, err, want)
 		}
 		got, err := os.ReadFile(filepath.Join(out, "order"))
-		if want := "AB" + strings.Repeat("ABBA", 4); err != nil || string(got) != want {
+		if want := strings.Repeat("AB", 4); err != nil || string(got) != want {
 			t.Errorf("ran %s, want %s: %v", got, want, err)
 		}
 		for file, name := range map[string]string{"base.txt": "A", "new.txt": "B"} {
 			text, err := os.ReadFile(filepath.Join(out, file))
-			if err != nil || strings.Count(string(text), "BenchmarkX") != 8 || !strings.HasPrefix(string(text), "# commit: "+name+"\n") {
+			if err != nil || strings.Count(string(text), "BenchmarkX") != 8 || strings.Contains(string(text), "999") || !strings.HasPrefix(string(text), "# commit: "+name+"\n") {
 				t.Errorf("%s holds %q: %v", file, text, err)
 			}
 		}

@@ -32,9 +32,9 @@ func TestOnlySelectedPackagesAreBuilt(t *testing.T) {
 }
 
 func TestOnlyACompleteBaselineReplacesThePrevious(t *testing.T) {
-	for want, failure := range map[string]error{"commit=old notes=old streambus=old wire.test=old": context.Canceled, "commit=new notes=old": nil} {
+	for want, failure := range map[string]error{"commit=old notes=old wire.test=old": context.Canceled, "commit=new notes=old": nil} {
 		dir := t.TempDir()
-		for _, name := range []string{commitFile, brokerFile, "notes", "wire.test"} {
+		for _, name := range []string{commitFile, "notes", "wire.test"} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -50,6 +50,20 @@ func TestOnlyACompleteBaselineReplacesThePrevious(t *testing.T) {
 		}
 		if !errors.Is(err, failure) || strings.Join(got, " ") != want {
 			t.Errorf("got %s and %v, want %s and %v", got, err, want, failure)
+		}
+	}
+}
+
+// The regression gate must not miss a kind of load that the storage suite measures.
+func TestTheSelectionHasEachKindOfStorageLoad(t *testing.T) {
+	var selected string
+	for _, s := range suites {
+		selected += strings.Join(s.selection, "\n") + "\n"
+	}
+	for _, kind := range []string{"Storage_Write/", "/sustained\n", "Storage_Read/", "Storage_Sequential/", "Storage_Random/",
+		"Storage_Index/", "Producer_Throughput/", "Consumer_Throughput/", "Protocol_Decode/", "Protocol_Compress/"} {
+		if !strings.Contains(selected, kind) {
+			t.Errorf("the default selection lacks %q", kind)
 		}
 	}
 }

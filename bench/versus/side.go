@@ -14,27 +14,46 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/bench/internal/command"
 	"github.com/streambus/streambus/bench/support/regression"
-	"github.com/streambus/streambus/internal/tempdir"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // suite is the benchmarks of one package.
 type suite struct {
 	pkg       string
 	divisor   time.Duration // of -round; without I/O, many short pairs decide sooner than a few long ones
-	selection string        // the default of -bench
+	selection []string      // the default of -bench
 }
 
 var suites = []suite{
-	{"wire", 30, "^BenchmarkProtocol_"},
-	{"engine", 1, "^BenchmarkStorage_Write$/^durability=fsync$/^record=1KiB$/^writers=64x1$/^partitions=1$|" +
-		"^BenchmarkStorage_Read$/^hot$/^batch=16KiB$"},
-	{"bench", 1, "^BenchmarkProducer_Throughput$/^client=franz-go$/^durability=fsync$/^record=100B$|" +
-		"^BenchmarkProducer_Send$/^durability=fsync$/^record=1KiB$|" +
-		"^BenchmarkConsumer_Throughput$/^durability=fsync$/^batch=16KiB$/^partitions=1$|" +
-		"^BenchmarkE2E_Latency$/^durability=fsync$/^record=100B$/^rate=10000$|" +
-		"^BenchmarkConcurrent_Producers$/^durability=fsync$/^producers=8$"},
+	{"wire", 4, []string{
+		"Protocol_Decode/api=Produce/partitions=10x10",
+		"Protocol_Decode/api=Fetch/partitions=10x10",
+		"Protocol_Encode/api=FetchResponse/partitions=10x10",
+		"Protocol_Compress/codec=lz4/batch=16KiB/decompress",
+		"Protocol_Compress/codec=zstd/batch=16KiB/decompress",
+	}},
+	{"engine", 1, []string{
+		"Storage_Write/durability=fsync/record=1KiB/writers=64x1/partitions=1",
+		"Storage_Write/durability=fsync/record=1KiB/writers=64x5/partitions=64/sustained",
+		"Storage_Read/hot/batch=16KiB",
+		"Storage_Sequential/first/readers=64",
+		"Storage_Random/cold/batch=4KiB/readers=8",
+		"Storage_Index/cached/batch=4KiB",
+	}},
+	{"bench", 1, []string{
+		"Producer_Throughput/client=franz-go/durability=fsync/record=100B",
+		"Consumer_Throughput/durability=fsync/batch=16KiB/partitions=1",
+	}},
+}
+
+// matching returns the -bench pattern for the named benchmarks, and for those whose names extend them.
+func matching(names ...string) string {
+	var patterns []string
+	for _, name := range names {
+		patterns = append(patterns, "^Benchmark"+strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")+"$")
+	}
+	return strings.Join(patterns, "|")
 }
 
 // suites returns the suites that -only selects.
@@ -42,15 +61,14 @@ func (o *options) suites() []suite {
 	return slices.DeleteFunc(slices.Clone(suites), func(s suite) bool { return o.only != "" && o.only != s.pkg })
 }
 
-const (
-	commitFile, resultsFile = "commit", "results.txt"
-	// brokerFile marks a baseline from a release whose storage and client benchmarks count rounds instead of records.
-	brokerFile = "streambus"
-)
+const commitFile, resultsFile = "commit", "results.txt"
+
+// program returns the path of the suite's program in dir.
+func (s suite) program(dir string) string { return filepath.Join(dir, s.pkg+".test") }
 
 // builtIn reports whether dir has the suite's program.
 func (s suite) builtIn(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, s.pkg+".test"))
+	_, err := os.Stat(s.program(dir))
 	return err == nil
 }
 
@@ -78,7 +96,7 @@ func (o *options) build(ctx context.Context, dir string) error {
 	for _, s := range slices.DeleteFunc(o.suites(), func(s suite) bool { return !selects(o.bench, s.pkg) }) {
 		fmt.Fprintln(o.errs, "building ./"+s.pkg)
 		cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags", o.tags, "-ldflags=-checklinkname=0",
-			"-o", filepath.Join(dir, s.pkg+".test"), "./"+s.pkg)
+			"-o", s.program(dir), "./"+s.pkg)
 		cmd.Stderr = o.errs
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("build ./%s: %w", s.pkg, err)
@@ -94,7 +112,7 @@ func (o *options) build(ctx context.Context, dir string) error {
 // side is the build of one version.
 type side struct {
 	dir     string
-	found   regression.Samples // the selected benchmarks
+	found   regression.Samples // the selected benchmarks, with their latest results
 	suites  map[string]suite   // by benchmark
 	results []byte             // in the Go benchmark format
 }
@@ -108,7 +126,12 @@ func (o *options) open(ctx context.Context, dir string) (*side, error) {
 	s := &side{dir: dir, found: regression.Samples{}, suites: map[string]suite{},
 		results: fmt.Appendf(nil, "# commit: %s\n# date: %s\n", commit, time.Now().UTC().Format(time.RFC3339))}
 	for _, su := range slices.DeleteFunc(o.suites(), func(su suite) bool { return !su.builtIn(dir) }) {
-		_, found, err := s.run(ctx, su.pkg, cmp.Or(o.bench, su.selection), "1x")
+		p, err := start(ctx, su.program(dir), cmp.Or(o.bench, matching(su.selection...)), (o.round / su.divisor).String(), 1)
+		if err != nil {
+			return nil, err
+		}
+		found, err := p.all()
+		p.close()
 		if err != nil {
 			return nil, err
 		}
@@ -122,37 +145,40 @@ func (o *options) open(ctx context.Context, dir string) (*side, error) {
 	return s, nil
 }
 
-// sample runs one benchmark once.
-func (s *side) sample(ctx context.Context, name string, round time.Duration) (regression.Samples, error) {
-	su, pattern := s.suites[name], "^Benchmark"+strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")+"$"
-	text, got, err := s.run(ctx, su.pkg, pattern, (round / su.divisor).String())
-	if err == nil && got[name] == nil {
-		err = fmt.Errorf("%s: %s gave no result:\n%s", s.dir, name, text)
-	}
-	s.results = append(s.results, text...)
-	// The pattern also matches benchmarks whose names extend this one.
-	return regression.Samples{name: got[name]}, err
-}
+// measure starts a new process of each side for one benchmark, and takes -count samples from them in turn. It passes each
+// round's samples to add, in the order of the sides.
+func (o *options) measure(ctx context.Context, sides []*side, name string, add func([]regression.Samples)) error {
+	// All sides do the same number of operations, which take the first side about -round.
+	first, su := sides[0], sides[0].suites[name]
+	operations := max(int((o.round/su.divisor).Seconds()/stats.Median(first.found[name]["sec/op"])), 1)
 
-// run runs a package's benchmarks in a temporary directory, and returns their output and their results.
-func (s *side) run(ctx context.Context, pkg, pattern, benchtime string) ([]byte, regression.Samples, error) {
-	program, err := filepath.Abs(filepath.Join(s.dir, pkg+".test"))
-	if err != nil {
-		return nil, nil, err
+	running := make([]*process, len(sides))
+	var times []float64
+	for round := range o.count {
+		got := make([]regression.Samples, len(sides))
+		for turn := range sides {
+			// The sides take turns at going first, because the second one finds warmer caches.
+			i := (turn + round) % len(sides)
+			var err error
+			if running[i] == nil {
+				running[i], err = start(ctx, su.program(sides[i].dir), matching(name), fmt.Sprint(operations, "x"), 2*o.count)
+				if err != nil {
+					return err
+				}
+				defer running[i].close()
+			}
+			got[i], err = running[i].sample(name)
+			if err != nil {
+				return err
+			}
+		}
+		times = append(times, got[0][name]["sec/op"]...)
+		add(got)
 	}
-	tmp, err := os.MkdirTemp(tempdir.OnDisk(), "streambus-bench-")
-	if err != nil {
-		return nil, nil, err
+
+	first.found[name]["sec/op"] = times
+	for i, s := range sides {
+		s.results = append(s.results, running[i].output...)
 	}
-	defer func() { _ = os.RemoveAll(tmp) }()
-	var stderr bytes.Buffer
-	cmd := command.New(ctx, program, "-test.run", "^$", "-test.bench", pattern, "-test.benchtime", benchtime, "-test.benchmem")
-	cmd.Dir, cmd.Env, cmd.Stderr = tmp, append(os.Environ(), "TMPDIR="+tmp, "GOTMPDIR="+tmp), &stderr
-	cmd.WaitDelay = 10 * time.Second
-	text, err := cmd.Output()
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s %s: %w\n%s%s", program, pattern, err, text, &stderr)
-	}
-	got, err := regression.Parse(text, program)
-	return text, got, err
+	return nil
 }

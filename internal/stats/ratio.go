@@ -108,6 +108,12 @@ func (t Test) Compare(m Metric, base, next []float64) Result {
 // Enough reports whether n and m samples can give every verdict.
 func (t Test) Enough(n, m int) bool { return t.critical(n, m, t.Alpha/float64(t.Metrics)) >= 0 }
 
+// Exceeds reports whether a ratio of new values to their baseline is worse than the margin allows.
+func (m Metric) Exceeds(ratio float64) bool {
+	cost, _ := m.cost(ratio, ratio)
+	return cost > 1+m.Margin
+}
+
 // failed reports whether a value only says that the run was too slow to measure, as for an overloaded broker.
 func (m Metric) failed(v float64) bool { return !m.Higher && math.IsInf(v, 1) }
 

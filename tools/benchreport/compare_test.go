@@ -19,8 +19,8 @@ func TestAnOutlierDoesNotHideASlowdown(t *testing.T) {
 	}
 	for factor, want := range map[float64]error{1: nil, 1.05: regression.ErrUndecided, 1.2: regression.ErrWorse} {
 		var out strings.Builder
-		err := run([]string{"compare", "-detect", "0.5", write(1, 1.6), write(factor, 1)}, &out, &out)
-		if !errors.Is(err, want) || !strings.Contains(out.String(), "-detect has no effect") {
+		err := run([]string{"compare", write(1, 1.6), write(factor, 1)}, &out, &out)
+		if !errors.Is(err, want) {
 			t.Errorf("%v times slower: %v, want %v\n%s", factor, err, want, &out)
 		}
 	}

@@ -123,10 +123,6 @@ func run(args []string, out, errs io.Writer) error {
 		margin := f.Float64("margin", 0.05, "tolerated change, as a fraction")
 		f.Float64Var(&g.Alpha, "alpha", regression.DefaultAlpha, "probability of a wrong verdict")
 		f.StringVar(&g.Table, "table", "", "file for the figures of all rows")
-		f.Func("detect", "has no effect", func(string) error {
-			_, err := fmt.Fprintln(errs, "benchreport: -detect has no effect: each row must exclude a regression beyond -margin")
-			return err
-		})
 		f.Func("removed", "benchmarks that NEW lacks on purpose", func(pattern string) (err error) {
 			g.Removed, err = regexp.Compile(pattern)
 			return err

@@ -52,6 +52,10 @@ func (g *Gate) AddBenchmarks(base, next Samples, margin float64) {
 			case "B/op":
 				// The runtime's own allocations add a few bytes to an operation that allocates nothing.
 				m.Resolution = 8
+				// A load also refills its pools of large buffers after a garbage collection, at random.
+				if a["records/s"] != nil {
+					m.Margin = max(margin, stats.TailMargin)
+				}
 			default:
 				continue
 			}

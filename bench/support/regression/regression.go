@@ -70,17 +70,26 @@ func (g *Gate) Test() stats.Test {
 	return stats.Test{Alpha: g.Alpha, Metrics: len(g.rows), Paired: g.paired}
 }
 
-// judge updates the verdicts, and returns the benchmarks that have an undecided row.
-func (g *Gate) judge() (undecided []string) {
+// judge updates the verdicts, and returns the benchmarks to repeat: those with an undecided row. If the estimates of some
+// such rows are beyond their margin, it returns only their benchmarks, so that a regression is confirmed first.
+func (g *Gate) judge() (repeat []string) {
+	var suspects []string
 	for _, r := range g.rows {
 		if r.Verdict == stats.Undecided {
 			r.Result = g.Test().Compare(r.metric, r.base, r.next)
 		}
-		if r.Verdict == stats.Undecided && !slices.Contains(undecided, r.name) {
-			undecided = append(undecided, r.name)
+		if r.Verdict != stats.Undecided {
+			continue
+		}
+		repeat = append(repeat, r.name)
+		if r.metric.Exceeds(r.Ratio) {
+			suspects = append(suspects, r.name)
 		}
 	}
-	return undecided
+	if suspects != nil {
+		repeat = suspects
+	}
+	return slices.Compact(slices.Sorted(slices.Values(repeat)))
 }
 
 // Run measures count rounds of the named benchmarks. It then starts further rounds of the undecided ones until a row is

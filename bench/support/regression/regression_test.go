@@ -116,6 +116,22 @@ func TestOnlyUndecidedBenchmarksAreRepeated(t *testing.T) {
 	}
 }
 
+// A has a regression. B's samples are too far apart for a verdict, but their median ratio is 1.
+func TestASuspectedRegressionIsRepeatedAlone(t *testing.T) {
+	g, runs := Gate{Alpha: DefaultAlpha}, map[string]int{}
+	err := g.Run([]string{"A", "B"}, 4, math.MaxInt64, func(round int, names []string) error {
+		for _, name := range names {
+			runs[name]++
+			next := map[string]float64{"A": 125, "B": []float64{50, 100, 100, 200}[round%4]}[name]
+			g.Add(name, "sec/op", stats.Metric{Margin: 0.1}, []float64{100}, []float64{next})
+		}
+		return nil
+	})
+	if err != nil || !errors.Is(g.Report(io.Discard), ErrWorse) || runs["B"] != 4 {
+		t.Errorf("runs: %v, error: %v", runs, err)
+	}
+}
+
 func TestARegressionEndsTheRepeats(t *testing.T) {
 	g := Gate{Alpha: DefaultAlpha}
 	err := g.Run([]string{"A"}, 10, math.MaxInt64, func(round int, _ []string) error {
