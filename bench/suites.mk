@@ -13,7 +13,7 @@ KEPT = $(if $(VOLUME),$(ON_VOLUME) )$(CHECK_SPACE) $(if $(RAW),,-brief) -summary
 CLIENT = ./bench -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$'
 
 # NEED_SPACE is the free space in TMPDIR without which a suite does not start. Its sizes add up, and the default is 1 GiB.
-benchmark-storage: NEED_SPACE ?= 4GiB $(or $(STREAMBUS_BENCH_GIB),1)GiB
+benchmark-storage benchmark-techniques: NEED_SPACE ?= 4GiB $(STREAMBUS_BENCH_GIB)GiB
 benchmark-client benchmark-load benchmark-baseline benchmark-compare: NEED_SPACE ?= 5GiB
 benchmark-loadscript benchmark-failover benchmark-degraded benchmark-share benchmark-codecs benchmark-tier: NEED_SPACE ?= 5GiB
 benchmark-sweep benchmark-scenarios: NEED_SPACE ?= 10GiB
@@ -32,15 +32,29 @@ benchmark: ## the storage, protocol, client and targets suites and a report, und
 	sleep 20; $(MAKE) benchmark-targets
 	$(MAKE) benchmark-report
 
+# STORAGE runs benchmarks of the engine as a suite: $(call STORAGE,name,regexp,flags and packages).
+STORAGE = $(KEPT) -name $(1) -list -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -p 1 -run '^$$' -bench '$(or $(value BENCH),$(2))' -timeout 60m $(3) \
+	-args -storage.round=$(BENCHTIME) -storage.gib=$(STREAMBUS_BENCH_GIB)
+
 .PHONY: benchmark-storage
 benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
+benchmark-storage: STREAMBUS_BENCH_GIB ?= 1
 benchmark-storage: export FILL ?= 0
-benchmark-storage: ## the storage engine beside bare programs, under 3 minutes; FULL=1 runs all cases, about 7; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: ## the storage engine beside bare programs, and then benchmark-techniques, about 4 minutes; FULL=1 runs all cases, about 8; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads beside bare programs on the same disk'
-	@$(KEPT) -name storage -list -- -vet=off -tags $(TAGS) -ldflags=$(LDFLAGS) -run '^$$' \
-		-bench '$(or $(value BENCH),^BenchmarkStorage_)' $(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x -timeout 60m ./engine ./broker/internal/server/listen \
-		-args -storage.round=$(BENCHTIME) -storage.gib=$(or $(STREAMBUS_BENCH_GIB),1)
+	@$(call STORAGE,storage,^BenchmarkStorage_(Write|Read|Sequential|Random|Recovery)$$,$(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x ./engine ./broker/internal/server/listen)
+	@$(if $(value BENCH),,sleep 20; $(if $(filter file,$(origin FILL)),unset FILL;) $(MAKE) --no-print-directory benchmark-techniques)
+
+.PHONY: benchmark-techniques
+benchmark-techniques: BENCHTIME ?= 150ms
+benchmark-techniques: COUNT ?= 24
+# Only the baselines write through the page cache, so a virtual machine's unused memory would inflate the gains.
+benchmark-techniques: export FILL ?= 1
+benchmark-techniques: STREAMBUS_BENCH_GIB ?= $(if $(VOLUME),0.125,1)
+benchmark-techniques: ## what group commit, writing once, io_uring, mapped indexes and zero-copy sends gain, about 2 minutes; BENCHTIME=150ms COUNT=24 BENCH=regexp VOLUME=cloud RECORD=1
+	@echo '== techniques: the engine with and without each, in paired rounds'
+	@$(call STORAGE,techniques,^BenchmarkStorage_(GroupCommit|WriteOnce|Uring|Index|Send)$$,-benchtime 1x -count $(COUNT) ./engine ./broker/internal/server/listen)
 
 .PHONY: benchmark-protocol
 benchmark-protocol: BENCHTIME ?= 200ms

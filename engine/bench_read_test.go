@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -98,6 +96,7 @@ type coldLogs struct {
 }
 
 func newColdLogs(tb testing.TB, o engine.Options, lo engine.LogOptions, logs, batchKiB, readers int) *coldLogs {
+	fillMemory(tb)
 	e := openSmall(tb, o)
 	newLoad(openLogs(tb, e, "bench", logs, lo), 64, 8, batchKiB, 1024).fill(tb, dataBytes())
 	benchrun.Check(tb, e.Close())
@@ -120,48 +119,58 @@ func (c *coldLogs) read(reader int, t *bare.Tally, from batch.Offset, most int) 
 	return next, err
 }
 
+// The first reader of a range bypasses the page cache. If the range is read from the disk again, the engine expects further
+// readers, and loads the page cache for them.
+const firstReader, laterReader = "first", "cold"
+
+// sequential returns a case in which each reader reads its own log from start to end, with cold caches.
+func (c *coldLogs) sequential(tb testing.TB, reader string) benchrun.Case {
+	readers := int64(len(c.parts))
+	each, at := c.parts[0].log.FlushedEnd(), make([]batch.Offset, readers)
+	readTo := func(end batch.Offset) (bare.Run, error) {
+		return bare.Round(0, len(at), func(i int, t *bare.Tally, _ *atomic.Bool) (err error) {
+			for at[i] < end && err == nil {
+				at[i], err = c.read(i, t, at[i], min(readBlock, int(end-at[i])<<11))
+			}
+			t.Ops = int64(at[i])
+			return err
+		})
+	}
+	pass := func(q *benchrun.Quota) (bare.Run, error) {
+		return readTo(batch.Offset((q.TakeUpTo(readers*int64(each)) + readers - 1) / readers))
+	}
+	rewind := func() {
+		// A partial pass is finished first, or the next one would find what the engine has read ahead.
+		if at[0] > 0 {
+			_, err := readTo(each)
+			benchrun.Check(tb, err)
+		}
+		clear(at)
+		dropCaches(tb, c.files)
+		if reader == firstReader {
+			for _, p := range c.parts {
+				engine.ForgetReads(p.log)
+			}
+		}
+	}
+	return benchrun.Case{Load: pass, Before: rewind}
+}
+
 // BenchmarkStorage_Sequential has 64 readers each read their own log of 1 KiB records from start to end, with cold caches.
-// Latency is per read of 1 MiB. The baseline is as many goroutines that pread the same files. threads/most is the peak
-// number of busy threads.
+// Latency is per read of 1 MiB. The baseline is as many goroutines that pread the same files.
 func BenchmarkStorage_Sequential(b *testing.B) {
 	const readers = 64
-	for _, io := range unlessShort(backEnds()) {
-		benchrun.Run(b, fmt.Sprintf("cold/readers=%d/io=%s", readers, io), func(s *benchrun.Scope) benchrun.Case {
+	io := backEnds()[0]
+	for _, reader := range []string{firstReader, laterReader} {
+		benchrun.Run(b, fmt.Sprintf("%s/readers=%d/io=%s", reader, readers, io), func(s *benchrun.Scope) benchrun.Case {
 			c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, readers, 16, readers)
-			each, at := c.parts[0].log.FlushedEnd(), make([]batch.Offset, readers)
-			readTo := func(end batch.Offset) (bare.Run, error) {
-				return bare.Round(0, readers, func(i int, t *bare.Tally, _ *atomic.Bool) (err error) {
-					for at[i] < end && err == nil {
-						at[i], err = c.read(i, t, at[i], min(readBlock, int(end-at[i])<<11))
-					}
-					t.Ops = int64(at[i])
-					return err
-				})
-			}
-			threads := bare.Samples{}
-			pass := func(q *benchrun.Quota) (bare.Run, error) {
-				if benchrun.InSuite() { // watching allocates
-					peak := bare.WatchThreads()
-					defer func() { threads.Add("threads/most", float64(peak())) }()
-				}
-				return readTo(batch.Offset(q.TakeUpTo(readers*int64(each))+readers-1) / readers)
-			}
-			rewind := func() {
-				// A partial pass is finished first, or the next one would find what the engine has read ahead.
-				if at[0] > 0 {
-					_, err := readTo(each)
-					benchrun.Check(s, err)
-				}
-				clear(at)
-				dropCaches(s, c.files)
-			}
-			preads := benchrun.Baseline{
+			out := c.sequential(s, reader)
+			out.Baselines = []benchrun.Baseline{{
 				Name:    "bare",
 				Load:    func(*benchrun.Quota) (bare.Run, error) { return bare.Sequential(c.files, readBlock) },
 				Columns: []benchrun.Column{{Of: "MB/s", Own: "bare-MB/s", Ratio: "x-bare-reads"}},
-			}
-			return withCounts(benchrun.Case{Load: pass, Before: rewind, Baselines: []benchrun.Baseline{preads},
-				Figures: func(out bare.Samples, _ *bare.Run) { maps.Copy(out, threads) }})
+			}}
+			return withCounts(out)
 		})
 	}
 }
@@ -184,49 +193,18 @@ func (c *coldLogs) lookUp(reads int) benchrun.Load {
 func BenchmarkStorage_Random(b *testing.B) {
 	const readers = 8
 	reads := max(int(dataBytes()>>22), 1) // by each reader, before the caches are dropped: pages are rarely read twice
-	for _, io := range unlessShort(backEnds()) {
-		benchrun.Run(b, fmt.Sprintf("cold/batch=4KiB/readers=%d/io=%s", readers, io), func(s *benchrun.Scope) benchrun.Case {
-			c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, 1, 4, readers)
-			preads := benchrun.Baseline{
-				Name: "bare",
-				Load: func(*benchrun.Quota) (bare.Run, error) {
-					return bare.Random(c.files[0], readers, reads, 4096, bare.Unique())
-				},
-				Columns: []benchrun.Column{{Of: "records/s", Own: "bare-reads/s", Ratio: "x-bare-reads"}},
-			}
-			return withCounts(benchrun.Case{Load: c.lookUp(reads), Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
-				Figures: func(out bare.Samples, _ *bare.Run) { out.Add("index-MiB/GiB", c.heap) }})
-		})
-	}
-}
-
-// unmapped is a disk that cannot map files, so the engine reads its indexes into the heap.
-type unmapped struct{ disk.OS }
-
-func (unmapped) Map(string) (*disk.Mapping, error) { return nil, errors.ErrUnsupported }
-
-// BenchmarkStorage_Index looks up cached records in sealed segments. The baseline is the same engine without mapped indexes.
-func BenchmarkStorage_Index(b *testing.B) {
-	benchrun.Run(b, "cached/batch=4KiB", func(s *benchrun.Scope) benchrun.Case {
-		open := func(fs disk.FS) *coldLogs {
-			c := newColdLogs(s, engine.Options{Dir: s.TempDir(), FS: fs}, engine.LogOptions{SegmentBytes: dataBytes() / 16}, 1, 4, 1)
-			_, err := bare.Sequential(c.files, readBlock)
-			benchrun.Check(s, err)
-			return c
+	io := backEnds()[0]
+	benchrun.Run(b, fmt.Sprintf("cold/batch=4KiB/readers=%d/io=%s", readers, io), func(s *benchrun.Scope) benchrun.Case {
+		c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, 1, 4, readers)
+		preads := benchrun.Baseline{
+			Name: "bare",
+			Load: func(*benchrun.Quota) (bare.Run, error) {
+				return bare.Random(c.files[0], readers, reads, 4096, bare.Unique())
+			},
+			Columns: []benchrun.Column{{Of: "records/s", Own: "bare-reads/s", Ratio: "x-bare-reads"}},
 		}
-		mapped := open(disk.OS{})
-		if !benchrun.InSuite() {
-			return benchrun.Case{Load: mapped.lookUp(math.MaxInt)}
-		}
-		copied := open(unmapped{})
-		return benchrun.Case{Load: mapped.lookUp(math.MaxInt),
-			Baselines: []benchrun.Baseline{{Name: "unmapped", Load: copied.lookUp(math.MaxInt),
-				Columns: []benchrun.Column{{Of: "records/s", Own: "unmapped-reads/s", Ratio: "x-unmapped"}}}},
-			Figures: func(out bare.Samples, _ *bare.Run) {
-				out.Add("index-MiB/GiB", mapped.heap)
-				out.Add("unmapped-index-MiB/GiB", copied.heap)
-				out.Add("x-unmapped-index", mapped.heap/copied.heap)
-			}}
+		return withCounts(benchrun.Case{Load: c.lookUp(reads), Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
+			Figures: func(out bare.Samples, _ *bare.Run) { out.Add("index-MiB/GiB", c.heap) }})
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,7 +27,7 @@ type writeCase struct {
 	records, bytes                int    // in a batch, and in a record
 	writers, inFlight, partitions int
 	durability                    engine.Durability
-	variant                       string // "", sustained, or an I/O backend such as io=sync
+	variant                       string // "" or sustained
 }
 
 // sustained is the variant that ends each round with a checkpoint. The others measure a burst: they end at the last
@@ -55,13 +54,6 @@ func BenchmarkStorage_Write(b *testing.B) {
 	for _, c := range []writeCase{small, {"record=10KiB", 1, 10 << 10, 64, 5, 64, engine.Fsync, ""}, java, large} {
 		cases = append(cases, c, c.with(sustained))
 	}
-	for _, io := range backEnds() {
-		for _, c := range unlessShort([]writeCase{java, small, large}) {
-			if io == "uring" || !testing.Short() {
-				cases = append(cases, c.with("io="+io))
-			}
-		}
-	}
 	if !testing.Short() {
 		cases = append(cases, []writeCase{
 			{"record=1KiB", 1, 1 << 10, 64, 1, 1, engine.Fsync, ""},
@@ -73,36 +65,32 @@ func BenchmarkStorage_Write(b *testing.B) {
 			{"batch=64KiB", 64, 1 << 10, 8, 5, 8, engine.PageCache, ""},
 		}...)
 	}
-	w := &writeEngines{owner: b, open: map[string]*engine.Engine{}}
+	w := &writeEngine{owner: b}
 	for _, c := range cases {
 		benchrun.Run(b, c.name(), func(s *benchrun.Scope) benchrun.Case { return w.closedLoop(s, c) })
 	}
 	benchrun.Run(b, "durability=fsync/record=1KiB/rate=half", w.halfRate)
 }
 
-// writeEngines has an engine for each backend. The cases share them, so that each commit log is created only once.
-type writeEngines struct {
+// writeEngine is the engine that the cases share, so that its commit log is created only once.
+type writeEngine struct {
 	owner *testing.B
-	open  map[string]*engine.Engine
+	open  *engine.Engine
 	loads int // so far, for unique log names
 }
 
-func (w *writeEngines) engine(s *benchrun.Scope, variant string) *engine.Engine {
-	io, named := strings.CutPrefix(variant, "io=")
-	if !named {
-		io = backEnds()[0]
+func (w *writeEngine) engine(s *benchrun.Scope) *engine.Engine {
+	if w.open != nil {
+		return w.open
 	}
-	if w.open[io] != nil {
-		return w.open[io]
-	}
-	o := countedOptions(w.owner, io)
+	o := countedOptions(w.owner, "")
 	if !benchrun.InSuite() {
 		o.CommitInitialBytes = 4 << 20 // as in a new broker
 	}
 	e, err := engine.Open(context.Background(), o)
 	benchrun.Check(s, err)
 	w.owner.Cleanup(func() { benchrun.Check(w.owner, e.Close()) })
-	w.open[io] = e
+	w.open = e
 	if benchrun.InSuite() {
 		// The commit log grows for a burst, so this one is as large as a case's space. The engine then recycles the files,
 		// and no round pays for a new one. These batches are too small to bypass the commit log.
@@ -113,9 +101,9 @@ func (w *writeEngines) engine(s *benchrun.Scope, variant string) *engine.Engine 
 }
 
 // load returns a case's writers on new logs, which are dropped with the scope.
-func (w *writeEngines) load(s *benchrun.Scope, c writeCase) *load {
+func (w *writeEngine) load(s *benchrun.Scope, c writeCase) *load {
 	w.loads++
-	e := w.engine(s, c.variant)
+	e := w.engine(s)
 	parts := openLogs(s, e, fmt.Sprint("load", w.loads), c.partitions, engine.LogOptions{Durability: c.durability})
 	s.Cleanup(func() {
 		for _, p := range parts {
@@ -129,7 +117,7 @@ func (w *writeEngines) load(s *benchrun.Scope, c writeCase) *load {
 	return l
 }
 
-func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case {
+func (w *writeEngine) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case {
 	if c.partitions >= 1000 {
 		testenv.Heavy(s.B)
 	}
@@ -139,12 +127,8 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 		return out
 	}
 	f, dir, d := newZeroFile(s), s.TempDir(), benchrun.Round
-	benchrun.Check(s, bare.Fill())
+	fillMemory(s)
 	out.Before = w.flush
-	byRecords := func(name string, load benchrun.Load) {
-		rate := benchrun.Column{Of: "records/s", Own: name + "-records/s", Ratio: "x-" + name}
-		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: load, Columns: []benchrun.Column{rate}})
-	}
 	beside := func(name string, run func() (bare.Run, error)) {
 		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: func(*benchrun.Quota) (bare.Run, error) { return run() }})
 	}
@@ -154,7 +138,7 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 		change(&v)
 		other := w.load(s, v)
 		other.fill(s, 64<<20) // reserves its first segments
-		byRecords(name, other.run)
+		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: other.run})
 	}
 	if c.variant == sustained {
 		beside("bare-partitioned", func() (bare.Run, error) {
@@ -163,7 +147,7 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 		return out
 	}
 	beside("device", func() (bare.Run, error) { return bare.Device(f, d) })
-	if c.durability != engine.Fsync || (c.records > 1 && c.variant == "") {
+	if c.durability != engine.Fsync || c.records > 1 {
 		beside("bare-append", func() (bare.Run, error) { return bare.Append(dir, c.partitions, l.bytes, d) })
 	}
 	if c.durability != engine.Fsync {
@@ -171,13 +155,9 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 	}
 	beside("bare-group", func() (bare.Run, error) { return bare.GroupCommit(f, c.writers, c.inFlight, l.bytes, d) })
 	switch {
-	case c.variant == "io=uring":
-		variant("system-calls", func(v *writeCase) { v.variant = "io=sync" })
 	case c.partitions >= 1000:
 		variant("10-partitions", func(v *writeCase) { v.partitions = 10 })
-	case c.inFlight == 1:
-		byRecords("per-record-fsync", func(*benchrun.Quota) (bare.Run, error) { return bare.PerRecord(f, c.writers, l.bytes, d) })
-	case c.variant == "" && c.bytes == 1<<10:
+	case c.inFlight > 1 && c.bytes == 1<<10:
 		variant("page-cache", func(v *writeCase) { v.durability = engine.PageCache })
 	}
 	return out
@@ -185,7 +165,7 @@ func (w *writeEngines) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case 
 
 // halfRate offers half the sustained rate of 64 writers on a fixed schedule, and measures latency from the scheduled
 // time. A suite compares that with a plain fdatasync.
-func (w *writeEngines) halfRate(s *benchrun.Scope) benchrun.Case {
+func (w *writeEngine) halfRate(s *benchrun.Scope) benchrun.Case {
 	l := w.load(s, writeCase{records: 1, bytes: 1 << 10, writers: 64, inFlight: 1, partitions: 64, variant: sustained})
 	l.fill(s, 1<<20) // reserves the first segments
 	most, err := l.run(benchrun.For(300 * time.Millisecond))
@@ -203,6 +183,13 @@ func (w *writeEngines) halfRate(s *benchrun.Scope) benchrun.Case {
 		}})
 }
 
+// fillMemory honours a suite's FILL.
+func fillMemory(tb testing.TB) {
+	if benchrun.InSuite() {
+		benchrun.Check(tb, bare.Fill())
+	}
+}
+
 func newZeroFile(tb testing.TB) *bare.File {
 	f, err := bare.NewFile(filepath.Join(tb.TempDir(), "zeros"), commitFileBytes)
 	benchrun.Check(tb, err)
@@ -210,13 +197,9 @@ func newZeroFile(tb testing.TB) *bare.File {
 	return f
 }
 
-// flush completes the writes of all engines and of the page cache, so that one side does not pay for the previous one.
-func (w *writeEngines) flush() {
-	var err error
-	for _, e := range w.open {
-		err = errors.Join(err, engine.Checkpoint(e))
-	}
-	if err = errors.Join(err, bare.Flush(os.TempDir())); err != nil {
+// flush completes the writes of the engine and of the page cache, so that one side does not pay for the previous one.
+func (w *writeEngine) flush() {
+	if err := errors.Join(engine.Checkpoint(w.open), bare.Flush(os.TempDir())); err != nil {
 		w.owner.Error(err) // Fatal is not allowed on a sub-benchmark's goroutine.
 	}
 }

@@ -43,7 +43,7 @@ func (c *counting) fs(inner disk.FS) disk.FS {
 
 // AwaitFiles waits until the engine in dir has prepared the given number of commit-log files. It prepares them in the
 // background, with their own syncs.
-func AwaitFiles(t *testing.T, fs disk.FS, dir string, n int) {
+func AwaitFiles(t testing.TB, fs disk.FS, dir string, n int) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		entries, err := fs.ReadDir(path.Join(dir, logdir.CommitDir))

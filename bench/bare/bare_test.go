@@ -72,7 +72,6 @@ func zeroFile(t *testing.T, size int64) (*File, string) {
 func TestWritingProgramsWriteWhatTheyCount(t *testing.T) {
 	const writers, size = 5, 1000
 	for name, run := range map[string]func(f *File) (Run, error){
-		"PerRecord":   func(f *File) (Run, error) { return PerRecord(f, writers, size, time.Millisecond) },
 		"GroupCommit": func(f *File) (Run, error) { return GroupCommit(f, writers, 3, size, time.Millisecond) },
 		"Partitioned": func(f *File) (Run, error) { return Partitioned(f, t.TempDir(), 2, writers, 3, size, time.Millisecond) },
 		"Device":      func(f *File) (Run, error) { return Device(f, time.Millisecond) },
@@ -197,14 +196,6 @@ func TestScheduleSkipsNoTimeAndIsNeverEarly(t *testing.T) {
 			t.Fatalf("time %d is %v after the start: %v", i, due.Sub(s.begin), err)
 		}
 	}
-}
-
-// The calling thread counts as busy, and sleeping threads do not.
-func TestThreadsAreCounted(t *testing.T) {
-	if n := BusyThreads(); n < 1 || n > 64 {
-		t.Errorf("%d threads are busy", n)
-	}
-	WatchThreads()() // TestMain fails if the sampler is left running.
 }
 
 func TestMemoryIsBackedInHugePages(t *testing.T) {

@@ -3,7 +3,6 @@
 //
 // They have no recovery, ordering, batches or offsets, and import nothing from this module. They need Linux.
 //
-//	PerRecord     each writer writes and syncs its own record: no group commit
 //	GroupCommit   a queue, one write, one sync, wake all: group commit and nothing else
 //	Partitioned   the same with checksums and a file for each partition
 //	Device        1 MiB writes, each synced: the disk's throughput

@@ -13,19 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PerRecord runs writers goroutines that each write and sync one record of size bytes at a time. They share one file
-// but no pages, so none waits for another's writeback.
-func PerRecord(f *File, writers, size int, d time.Duration) (Run, error) {
-	step := int64(pageUp(size))
-	region := f.size / int64(writers) / step * step
-	return Round(d, writers, func(i int, t *Tally, stop *atomic.Bool) error {
-		return t.repeat(size, stop, func(p []byte, _ *time.Time) error {
-			t.Syncs++
-			return errors.Join(f.write(p, int64(i)*region+t.Ops*step%region), f.sync())
-		})
-	})
-}
-
 // repeat writes records of size bytes until stop is set, and at least one, however slow the disk. A record's latency
 // counts from begin, which write may move.
 func (t *Tally) repeat(size int, stop *atomic.Bool, write func(p []byte, begin *time.Time) error) error {

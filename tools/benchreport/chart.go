@@ -35,7 +35,7 @@ var panels = []panel{
 	besideKafka("Median latency", "end to end at 10,000 records/s of 1 KiB; lower is better", "rate-1KiB/measure=e2e-p50-us"),
 	{"Flushed writes", "1 KiB records, sustained; higher is better", writes + "record=1KiB/writers=64x5/partitions=64/sustained",
 		"MB/s", "bare-partitioned-MB/s", "bare log and files"},
-	{"Reads from the disk", "sequential; higher is better", "Storage_Sequential/cold/*/*", "MB/s", "bare-MB/s", "bare reads"},
+	{"Reads from the disk", "sequential; higher is better", "Storage_Sequential/first/*/*", "MB/s", "bare-MB/s", "bare reads"},
 	{"p99 latency", "end to end at 10,000 records/s of 1 KiB; lower is better", "Targets/rate=10000/record=1KiB",
 		"p99-us", "sink-p99-us", "bare server, until it acknowledges"},
 	{"Write latency", "p50 at half load; lower is better", writes + "*/rate=half", "p50-us", "fdatasync-p50-us", "bare flush"},

@@ -15,7 +15,8 @@ var limits = []struct{ title, bench, own, bare, ratio string }{
 	{"Engine: 1 KiB records (sustained), beside a log and files", writes + "record=1KiB/writers=64x5/partitions=64/sustained", "MB/s", "bare-partitioned-MB/s", "x-bare-partitioned"},
 	{"Engine: 64 KiB batches (sustained), beside a log and files", writes + "batch=64KiB/writers=8x5/partitions=8/sustained", "MB/s", "bare-partitioned-MB/s", "x-bare-partitioned"},
 	{"Engine: p50 at half load, beside one fdatasync", writes + "record=1KiB/rate=half", "p50-us", "fdatasync-p50-us", "x-fdatasync-p50"},
-	{"Engine: cold sequential reads", "Storage_Sequential/cold/readers=64/io=uring", "MB/s", "bare-MB/s", "x-bare-reads"},
+	{"Engine: cold sequential reads", "Storage_Sequential/first/readers=64/io=uring", "MB/s", "bare-MB/s", "x-bare-reads"},
+	{"Engine: the same, by a later reader", "Storage_Sequential/cold/readers=64/io=uring", "MB/s", "bare-MB/s", "x-bare-reads"},
 	{"Engine: cold random reads", "Storage_Random/cold/batch=4KiB/readers=8/io=uring", "records/s", "bare-reads/s", "x-bare-reads"},
 }
 

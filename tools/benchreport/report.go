@@ -78,8 +78,8 @@ type answerPart struct {
 	rows         []tableRow
 }
 
-// answers compares the results with Kafka, and then with the hardware's limit.
-func answers(s, volume set) (kafka, hardware answer) {
+// answers compares the results with Kafka, with the hardware's limit, and with the engine without each technique.
+func answers(s, volume set) (kafka, hardware, gains answer) {
 	kafka, hardware = answer{Question: kafkaTitle, Note: kafkaNote}, answer{Question: hardwareTitle, Note: hardwareNote}
 	kafka.compare(s, "")
 	kafka.compare(volume, " on a simulated cloud volume")
@@ -87,7 +87,10 @@ func answers(s, volume set) (kafka, hardware answer) {
 	kafka.add(scenariosTitle, note, "scenarios", scenarioHeadings, rows, false)
 	kafka.add("Failover", failoverNote, "failover", failoverHeadings, failoverRows(s), false)
 	hardware.add("Beside bare programs", "The engine runs without a network", "storage", hardwareHeadings, hardwareRows(s), false)
-	return kafka, hardware
+	gains = answer{Question: techniquesTitle, Note: techniquesNote}
+	gains.add("With and without", "A ratio is the median of the pairs", "techniques", techniqueHeadings, techniqueRows(s), false)
+	gains.add("On a simulated cloud volume", "The volume has 125 MB/s, 3,000 IOPS and 1 ms", "network-volumes", techniqueHeadings, techniqueRows(volume), false)
+	return kafka, hardware, gains
 }
 
 // compare adds a part for each deployment and durability. Only the simplest deployment is open at first, and only it
@@ -167,8 +170,8 @@ func newView(lines set) view {
 
 func newDisk(model string, s set) disk {
 	d := disk{Model: model, Lead: leadCharts(s, panels), Latencies: latencyCharts(s), Stalls: tableOf(stallNote, stallHeadings, stallRows(s))}
-	kafka, hardware := answers(s, nil)
-	d.Answers = slices.DeleteFunc([]answer{kafka, hardware}, func(a answer) bool { return len(a.Parts) == 0 })
+	kafka, hardware, gains := answers(s, nil)
+	d.Answers = slices.DeleteFunc([]answer{kafka, hardware, gains}, func(a answer) bool { return len(a.Parts) == 0 })
 	for _, g := range s.groups() {
 		one := section{Main: g.table(), All: allFigures(g.results)}
 		if p := g.plot(); len(p.bars) > 1 { // a bar needs something to be compared with

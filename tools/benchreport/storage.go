@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/streambus/streambus/internal/columns"
 )
@@ -32,20 +31,16 @@ var screenRows = []struct {
 	{0, "10 KiB records", bothBounds("record=10KiB/writers=64x5/partitions=64")},
 	{0, "16 KiB batches", bothBounds(javaLoad)},
 	{0, "64 KiB batches", bothBounds("batch=64KiB/writers=8x5/partitions=8")},
-	{1, "sequential reads from disk, MB/s", []comparison{{"Sequential/*/*/*", "MB/s", "bare-MB/s", "x-bare-reads"}}},
+	{1, "sequential reads from disk, MB/s", []comparison{{"Sequential/first/*/*", "MB/s", "bare-MB/s", "x-bare-reads"}}},
+	{1, "the same, by a later reader", []comparison{{"Sequential/cold/*/*", "MB/s", "bare-MB/s", "x-bare-reads"}}},
 	{1, "random reads from disk, reads/s", []comparison{{"Random/*/*/*/*", "records/s", "bare-reads/s", "x-bare-reads"}}},
 	{1, "read of the newest record, p50", []comparison{{"Read/hot/batch=1KiB", "p50-us", "bare-pread-p50-us", "x-bare-pread"}}},
 	{1, "flushed write at half load, p50", []comparison{{flushed + "*/rate=half", "p50-us", "fdatasync-p50-us", "x-fdatasync-p50"}}},
-	{2, "io_uring, 16 KiB burst, MB/s", []comparison{throughputOf(flushed+javaLoad+"/io=uring", "system-calls")}},
-	{2, "mapped indexes, reads/s", []comparison{{"Index/*/*", "records/s", "unmapped-reads/s", "x-unmapped"}}},
-	{2, "mapped indexes, heap MiB/GiB", []comparison{{"Index/*/*", "index-MiB/GiB", "unmapped-index-MiB/GiB", "x-unmapped-index"}}},
-	{2, "zero-copy sends, MB/s", []comparison{throughputOf("Send/*/*", "copying")}},
 }
 
 var screenHeaders = [][]string{
 	{"Flushed, in MB/s", "burst", "bare log", "ratio", "sustained", "log+files", "ratio"},
 	{"Reads and latency", "engine", "bare", "ratio"},
-	{"What each technique gains", "with", "without", "ratio", ""},
 }
 
 const screenNote = "\"Bare\" programs do only the I/O, on the same disk. A burst ends when the log is flushed. A sustained " +
@@ -61,9 +56,6 @@ func storageScreen(s set, width int) (screen string, rest set) {
 			found = found || r.name != ""
 			rest = slices.DeleteFunc(rest, func(other result) bool { return other.name == r.name })
 			cells = append(cells, r.figure(c.ours), r.figure(c.theirs), c.spread(r))
-			if row.table == len(tables)-1 {
-				cells = append(cells, c.verdict(r))
-			}
 		}
 		if found {
 			tables[row.table].Add(cells...)
@@ -82,6 +74,14 @@ func storageScreen(s set, width int) (screen string, rest set) {
 	}
 	if screen != "" {
 		screen += "\n" + columns.Wrap("", screenNote, width)
+	}
+
+	gains := techniqueRows(s)
+	if len(gains) > 0 {
+		screen += tableOf(techniquesTitle, techniqueHeadings, gains).render(width) + "\n" + columns.Wrap("", techniquesNote, width)
+	}
+	for _, row := range gains {
+		rest = slices.DeleteFunc(rest, func(r result) bool { return r.name == row.from.name })
 	}
 	return screen, rest
 }
@@ -103,19 +103,4 @@ func (c comparison) spread(r result) string {
 		return "-"
 	}
 	return fmt.Sprintf("%.2f ±%.0f%%", ratio, 100*max(r.values[c.ratio+":max"]/ratio-1, 1-r.values[c.ratio+":min"]/ratio))
-}
-
-// verdict calls a difference a gain or a loss only if it is at least 5 %, and all rounds agree.
-func (c comparison) verdict(r result) string {
-	higher, lower := "faster", "slower"
-	if strings.HasSuffix(c.ours, "MiB/GiB") {
-		higher, lower = "more memory", "less memory"
-	}
-	switch ratio := r.values[c.ratio]; {
-	case ratio >= 1.05 && r.values[c.ratio+":min"] > 1:
-		return higher
-	case ratio <= 0.95 && r.values[c.ratio+":max"] < 1:
-		return lower
-	}
-	return "no clear gain"
 }

@@ -61,7 +61,6 @@ func TestStorageSummaryIsOneScreen(t *testing.T) {
 	if rows, lines := strings.Count(got, "\n  "), strings.Count(got, "\n"); rows != len(screenRows) || lines > 24 {
 		t.Errorf("%d rows in %d lines:\n%s", rows, lines, got)
 	}
-	wantAll(t, got, "1.24 ±26%  faster", "1.16 ±23%  no clear gain", "less memory")
 
 	s[0].config["filesystem"] = "tmpfs on /tmp"
 	wantAll(t, strings.Join(s[:1].pooled().warnings(), "\n"), "measures memory (tmpfs)")

@@ -107,6 +107,7 @@ type runner struct {
 	scope Scope
 	space int64 // bytes that the case may still store
 	warm  bool
+	round int // the number of the current round, over all repetitions of -count
 }
 
 // records measures n records.
@@ -128,10 +129,25 @@ func (r *runner) rounds(b *testing.B) bare.Samples {
 		return &run
 	}
 	for b.Loop() {
-		run := measure(subject, "", Round)
-		r.add(s, run, suiteFigures(run))
+		var run *bare.Run
+		load := func() {
+			run = measure(subject, "", Round)
+			r.add(s, run, suiteFigures(run))
+		}
+		// The load runs first and last in turns, because a side may find the disk as the previous one has left it.
+		r.round++
+		if r.round%2 == 1 {
+			load()
+		}
+		var others []*bare.Run
 		for i, baseline := range r.Baselines {
-			baseline.Compare(s, run, measure(i, baseline.Name+"-", cmp.Or(baseline.Round, Round)))
+			others = append(others, measure(i, baseline.Name+"-", cmp.Or(baseline.Round, Round)))
+		}
+		if run == nil {
+			load()
+		}
+		for i, baseline := range r.Baselines {
+			baseline.Compare(s, run, others[i])
 		}
 	}
 	// Percentiles are taken over all rounds, since a median of rounds would hide a stall.

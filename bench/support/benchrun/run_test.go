@@ -70,7 +70,7 @@ func TestRoundsInterleaveTheSides(t *testing.T) {
 	}).Extra
 	for unit, want := range map[string]float64{"MB/s": 2, "bare-MB/s": 8, "x-bare": 0.25, "run-s": 1, "CPU-s/Mrecord": 1e6,
 		"bare-CPU-s/GB": 250, "x-bare-CPU": 4, "x-bare-p50": 1, "x-bare-p99": 1, "bare-p99.9-us": got["p50-us"]} {
-		if order != "a"+"aabb"+"aabb" || got[unit] != want {
+		if order != "a"+"aabb"+"bbaa" || got[unit] != want {
 			t.Errorf("the order was %s, and %s is %v, want %v", order, unit, got[unit], want)
 		}
 	}
