@@ -115,6 +115,7 @@ func TestTotalRow(t *testing.T) {
 		{"Sales\n\nsku,n\na,0.1\nb,0.2\n\nTotal,0.3\n", `{"sku":"a","n":0.1} {"sku":"b","n":0.2}`, "line 7 is skipped"},
 		{"id;n\r\n1;x\r\n2;y\r\nSumme:;\r\n", `{"id":1,"n":"x"} {"id":2,"n":"y"}`, "line 4 is skipped"},
 		{"id;n\na;1.000,5\nb;2,5\nSumme;1.003,0\n", `{"id":"a","n":"1.000,5"} {"id":"b","n":"2,5"}`, "line 4 is skipped"},
+		{"id;n\na;1.234\nb;2,5\nSumme;1.236,5\n", `{"id":"a","n":"1.234"} {"id":"b","n":"2,5"}`, "line 4 is skipped"},
 		{"brand,n\nShell,1\nTotal,5\n", `{"brand":"Shell","n":1} {"brand":"Total","n":5}`, `line 3 starts with "Total" but is sent`},
 		{"sku,n\na,1\nb,1\n", `{"sku":"a","n":1} {"sku":"b","n":1}`, ""},
 	} {

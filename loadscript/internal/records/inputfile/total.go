@@ -17,17 +17,8 @@ var totalLabel = regexp.MustCompile(`(?i)^\s*(grand |sub)?(totals?|sum|summe|ges
 // the row.
 func (t *Table) DropTotal() {
 	var last []string
-	var sums []float64 // of each column, above last
 	line, rows := 0, 0
 	_ = t.each(func(at int, cells []string) error { // the function returns no error
-		for i, text := range last {
-			if i == len(sums) {
-				sums = append(sums, 0)
-			}
-			if n, ok := looseNumber(text); ok && rows > 1 { // the header may have numbers too
-				sums[i] += n
-			}
-		}
 		last, line, rows = append(last[:0], cells...), at, rows+1
 		return nil
 	})
@@ -35,11 +26,27 @@ func (t *Table) DropTotal() {
 	if rows < 3 || !totalLabel.MatchString(last[label]) {
 		return
 	}
+
+	sums, row := make([][2]float64, len(last)), 0 // of each column, in both readings
+	_ = t.each(func(_ int, cells []string) error {
+		row++
+		if row == 1 || row == rows { // the header may have numbers too
+			return nil
+		}
+		for i, text := range cells[:min(len(cells), len(sums))] {
+			for j, n := range readings(text) {
+				sums[i][j] += n
+			}
+		}
+		return nil
+	})
+
 	// A label among numbers is no data, and neither is the sum of a column.
-	isTotal := label < len(sums) && sums[label] != 0
-	for i, text := range last[:min(len(last), len(sums))] {
-		n, ok := looseNumber(text)
-		isTotal = isTotal || (ok && n != 0 && math.Abs(n-sums[i]) <= 0.005+1e-9*math.Abs(n))
+	isTotal := sums[label] != [2]float64{}
+	for i, text := range last {
+		for j, n := range readings(text) {
+			isTotal = isTotal || (n != 0 && math.Abs(n-sums[i][j]) <= 0.005+1e-9*math.Abs(n))
+		}
 	}
 	if !isTotal {
 		t.Notes = append(t.Notes, fmt.Sprintf("line %d starts with %q but is sent as a record, because it has no column's sum: "+
@@ -50,11 +57,13 @@ func (t *Table) DropTotal() {
 	t.Notes = append(t.Notes, fmt.Sprintf("line %d is skipped, because it is the total of the rows above it", line))
 }
 
-// looseNumber reads a number as JSON writes it, or with a decimal comma.
-func looseNumber(cell string) (float64, bool) {
-	if strings.Contains(cell, ",") {
-		cell = withDecimalPoint(cell)
+// readings returns a cell's number as JSON writes it, and with a decimal comma: 1.234 is a fraction in the first, and over a
+// thousand in the second. A reading that does not fit the cell is 0.
+func readings(cell string) (n [2]float64) {
+	for i, text := range []string{strings.TrimSpace(cell), withDecimalPoint(cell)} {
+		if isNumber(text) {
+			n[i], _ = strconv.ParseFloat(text, 64) // fails only on overflow
+		}
 	}
-	n, err := strconv.ParseFloat(strings.TrimSpace(cell), 64)
-	return n, err == nil && isNumber(cell)
+	return n
 }
