@@ -110,6 +110,9 @@ func producersText(f plan.Produce) string {
 }
 
 func valueText(v plan.Value) string {
+	if v.IsNull() {
+		return "tombstones"
+	}
 	size := plan.FormatSize(math.Round(v.MeanSize())) + " values"
 	if v.Sizes != nil && v.Sizes.Kind != "fixed" {
 		size += " on average (" + v.Sizes.Kind + ")"

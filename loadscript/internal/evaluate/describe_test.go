@@ -17,3 +17,10 @@ func TestDescribeNamesTheChecksOfAConsumer(t *testing.T) {
 		t.Errorf("%q lacks %q", got, want)
 	}
 }
+
+func TestDescribeNamesTombstones(t *testing.T) {
+	ev := evaluator(func(s *plan.Scenario) { s.Produce[0].Value = plan.Value{Kind: plan.ValueConst, Text: "null"} })
+	if got := Describe(ev.schedule, nil).Flows[0]; !strings.Contains(got, ", tombstones, keys") {
+		t.Error(got)
+	}
+}

@@ -204,10 +204,15 @@ func (v Value) Contains(kinds ...string) bool {
 		slices.ContainsFunc(v.List, func(e Value) bool { return e.Contains(kinds...) })
 }
 
+// IsNull reports whether the value is always null, which as a record's value is a tombstone.
+func (v Value) IsNull() bool { return v.Kind == ValueConst && v.Text == "null" }
+
 // describe returns a short description: "1KiB", "json of about 300B".
 func (v Value) describe() string {
 	size := FormatSize(math.Round(v.MeanSize()))
 	switch {
+	case v.IsNull():
+		return "tombstones"
 	case v.Sizes != nil:
 		size = v.Sizes.describe()
 	case v.Size == 0:

@@ -182,3 +182,12 @@ scenario("paced", produce("t", value = row), executor = records(row), rate = "5/
 		}
 	}
 }
+
+func TestPlanNamesTombstones(t *testing.T) {
+	var chart strings.Builder
+	s := load(t, `scenario("s", produce("t", key = "k", value = None), produce("u", value = "null"), rate = 2, duration = "1s")`)
+	err := s.Plan.Chart(&chart, 100)
+	if err != nil || !strings.Contains(chart.String(), "t: 1 producer of tombstones") || strings.Count(chart.String(), "tombstones") != 1 {
+		t.Errorf("%v: %s", err, &chart)
+	}
+}

@@ -181,7 +181,7 @@ func (c compiler) topLevel(v plan.Value) (part, error) {
 		return c.pool(v, asTopLevel)
 	case v.Kind == plan.ValuePick:
 		return c.pick(v, c.topLevel)
-	case v.Kind == plan.ValueConst && v.Text == "null":
+	case v.IsNull():
 		return null{}, nil
 	}
 	return c.plain(v)
