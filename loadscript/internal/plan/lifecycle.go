@@ -23,6 +23,8 @@ type Step struct {
 	Index int      `json:"index"`          // within the lifecycle, so its first step is Index flows earlier
 	After Delay    `json:"after,omitzero"` // from the planned time of the previous step
 	Next  []Branch `json:"next,omitempty"` // empty: the entity ends
+	// Abort is the fraction of the step's records that its transactions abort. Their entities take no further step.
+	Abort float64 `json:"abort,omitempty"`
 	// Fields holds the values that each entity draws once, in the order of Value.Entity. Only the first step has them.
 	Fields []Value `json:"fields,omitempty"`
 
@@ -162,8 +164,9 @@ func advance(steps []*Step, at []float64) (next []float64, remaining float64) {
 	for i, st := range steps {
 		for _, b := range st.Next {
 			if b.To != End {
-				next[b.To] += at[i] * b.Probability
-				remaining += at[i] * b.Probability
+				moved := at[i] * (1 - st.Abort) * b.Probability
+				next[b.To] += moved
+				remaining += moved
 			}
 		}
 	}

@@ -106,7 +106,9 @@ func (st *step) inherit(lifecycle *call) {
 func buildLifecycle(c *call) (any, error) {
 	var steps []step
 	for _, r := range c.rest {
-		steps = append(steps, r.(*built).value.(step))
+		st := r.(*built).value.(step)
+		st.inherit(c)
+		steps = append(steps, st)
 	}
 	if len(steps) == 0 || len(steps) > plan.MaxSteps {
 		c.reject("", fmt.Sprintf("needs 1 to %d steps", plan.MaxSteps), "", c.table.Example)
@@ -122,7 +124,6 @@ func buildLifecycle(c *call) (any, error) {
 	flows := make([]plan.Produce, len(steps))
 	for i := range steps {
 		st := &steps[i]
-		st.inherit(c)
 		p := st.producer()
 		p.Topic, p.Value, p.Step = st.topic().Topic, st.recordValue(), graph[i]
 		flows[i] = p.Clone()
@@ -167,6 +168,9 @@ func (c *call) connectSteps(steps []step) []*plan.Step {
 	graph := make([]*plan.Step, len(steps))
 	for i, st := range steps {
 		graph[i] = &plan.Step{Name: st.name, Index: i, After: st.after, Next: c.branches(st, names)}
+		if t := arg[*plan.Txn](&st.call, "transaction"); t != nil {
+			graph[i].Abort = t.Abort
+		}
 	}
 	if c.broken {
 		return nil

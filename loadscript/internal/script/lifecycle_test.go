@@ -30,6 +30,14 @@ func TestLifecyclePredictsItsLoad(t *testing.T) {
 	}
 }
 
+func TestLifecycleRateOmitsTheStepsAfterAnAbort(t *testing.T) {
+	s := load(t, `scenario("s", lifecycle(step("a", "t", value = "a", next = "b"), step("b", "t", value = "b", next = "c", transaction = None),
+    step("c", "t", value = "c"), key = gen.entity(gen.uuid()), transaction = txn(5, abort = 0.3)), rate = "100/s", duration = "1m")`).Plan.Scenarios[0]
+	if got := s.LabelRate(100, plan.FormatRate); got != "100 entities/s (240 records/s)" {
+		t.Errorf("the rate is %s", got)
+	}
+}
+
 func TestEntityFieldsLastThroughTheSteps(t *testing.T) {
 	dir := t.TempDir()
 	var fields []string
