@@ -186,6 +186,8 @@ func buildProcess(c *call) (any, error) {
 		output := plan.Produce{Value: arg[plan.Value](c, "value")}
 		c.link(&output)
 		p.Value = &output.Value
+	} else if c.given[c.table.index("value")] == starlark.None {
+		c.s.note(c.argPos("value", -1), "value = None in process(…) copies the input value: omit it, or write gen.pick([None]) for tombstones")
 	}
 	return flow{topic: c.topic(), consume: &plan.Consume{
 		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"),

@@ -34,3 +34,12 @@ func TestATopicSettingInAFlowSuggestsTopic(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestProcessNotesThatNoneIsNoTombstone(t *testing.T) {
+	for args, noted := range map[string]bool{"": false, "value = None": true, "value = gen.pick([None])": false} {
+		s := load(t, `scenario("s", produce("t"), process("t", to = "u", group = "g", `+args+`), rate = 1, duration = "1s")`)
+		if strings.Contains(fmt.Sprint(s.Notes), "copies the input value") != noted {
+			t.Errorf("%s: notes %v", args, s.Notes)
+		}
+	}
+}
