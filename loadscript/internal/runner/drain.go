@@ -6,14 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/rundiscovery"
-	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
-	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/flow"
-	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -21,29 +16,19 @@ import (
 
 // drainer waits after the last stage until every record is acknowledged and consumed.
 type drainer struct {
-	plan      *plan.Scenario
-	opts      Options
-	fixtures  *setup.Fixtures
-	admin     *kadm.Client
-	clocks    *measure.Clocks
-	topics    map[string]*flow.Topic
+	*flow.Env
 	consumers []flow.Consumer
-	inFlight  *flow.InFlight
 	meter     *meter
-	outcome   *evaluate.Outcome
 }
 
 // newDrainer requires that the scenario's clients are open.
 func newDrainer(s *scenario) *drainer {
-	return &drainer{
-		plan: s.Plan, opts: s.opts, fixtures: s.Fixtures, admin: s.Admin, clocks: s.Clocks, topics: s.Topics,
-		consumers: flow.InRole[flow.Consumer](s.flows), inFlight: s.InFlight, meter: s.meter, outcome: s.Outcome,
-	}
+	return &drainer{Env: s.Env, consumers: flow.InRole[flow.Consumer](s.flows), meter: s.meter}
 }
 
 // phaseTimeout returns the timeout of a phase after the last stage: limit, or less after an interrupt or the broker's
 // exit.
-func phaseTimeout(ctx context.Context, opts Options, limit time.Duration) time.Duration {
+func phaseTimeout(ctx context.Context, opts flow.Options, limit time.Duration) time.Duration {
 	if ctx.Err() != nil || flow.Died(opts.Dead) {
 		return min(opts.Grace, limit)
 	}
@@ -58,11 +43,11 @@ func (d *drainer) settle(ctx context.Context) {
 
 // awaitOutcomes waits until every sent record has an outcome.
 func (d *drainer) awaitOutcomes(ctx context.Context) {
-	end := time.Now().Add(phaseTimeout(ctx, d.opts, d.plan.Drain))
-	for d.inFlight.Records.Load() > 0 && time.Now().Before(end) && !flow.Died(d.opts.Dead) {
+	end := time.Now().Add(phaseTimeout(ctx, d.Opts, d.Plan.Drain))
+	for d.InFlight.Records.Load() > 0 && time.Now().Before(end) && !flow.Died(d.Opts.Dead) {
 		_ = pace.Sleep(context.WithoutCancel(ctx), 5*time.Millisecond)
-		if ctx.Err() != nil && time.Until(end) > d.opts.Grace {
-			end = time.Now().Add(d.opts.Grace)
+		if ctx.Err() != nil && time.Until(end) > d.Opts.Grace {
+			end = time.Now().Add(d.Opts.Grace)
 		}
 	}
 }
@@ -70,24 +55,24 @@ func (d *drainer) awaitOutcomes(ctx context.Context) {
 // converge waits until every consumer has read every acknowledged record or has reached the log end.
 func (d *drainer) converge(ctx context.Context) {
 	begun := time.Now()
-	limit := phaseTimeout(ctx, d.opts, d.plan.Drain)
-	if d.inFlight.Records.Load() > 0 { // settle has already used up the timeout
-		limit = min(limit, d.opts.Grace)
+	limit := phaseTimeout(ctx, d.Opts, d.Plan.Drain)
+	if d.InFlight.Records.Load() > 0 { // settle has already used up the timeout
+		limit = min(limit, d.Opts.Grace)
 	}
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	if ctx.Err() == nil {
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(d.opts.Grace, cancel) })()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(d.Opts.Grace, cancel) })()
 	}
 
 	var behind int64
 	var overtaken string
 	checked := time.Now()
 	for {
-		if behind = d.behind(); behind == 0 && d.inFlight.Records.Load() == 0 {
+		if behind = d.behind(); behind == 0 && d.InFlight.Records.Load() == 0 {
 			break
 		}
-		if d.inFlight.Records.Load() == 0 && time.Since(checked) >= time.Second {
+		if d.InFlight.Records.Load() == 0 && time.Since(checked) >= time.Second {
 			if done, why := d.atEnd(work); done { // the missing records are gone, so waiting is pointless
 				overtaken = why
 				if why == "" {
@@ -97,25 +82,25 @@ func (d *drainer) converge(ctx context.Context) {
 			}
 			checked = time.Now()
 		}
-		if flow.Died(d.opts.Dead) || pace.Sleep(work, 20*time.Millisecond) != nil {
+		if flow.Died(d.Opts.Dead) || pace.Sleep(work, 20*time.Millisecond) != nil {
 			break
 		}
 	}
 
-	d.outcome.Drain.TookNs = int64(d.clocks.Load.Now() - d.plan.Duration())
-	if took := int64(time.Since(begun)); d.outcome.Drain.TookNs < took { // an interrupt cut the stages short
-		d.outcome.Drain.TookNs = took
+	d.Outcome.Drain.TookNs = int64(d.Clocks.Load.Now() - d.Plan.Duration())
+	if took := int64(time.Since(begun)); d.Outcome.Drain.TookNs < took { // an interrupt cut the stages short
+		d.Outcome.Drain.TookNs = took
 	}
-	d.outcome.Drain.Converged = behind == 0 && d.inFlight.Records.Load() == 0
+	d.Outcome.Drain.Converged = behind == 0 && d.InFlight.Records.Load() == 0
 	switch {
-	case d.inFlight.Records.Load() > 0:
-		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.Records.Load(),
-			roundTime(time.Duration(d.outcome.Drain.TookNs)))
+	case d.InFlight.Records.Load() > 0:
+		d.Outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.InFlight.Records.Load(),
+			roundTime(time.Duration(d.Outcome.Drain.TookNs)))
 	case overtaken != "":
-		d.outcome.Drain.Detail = overtaken
+		d.Outcome.Drain.Detail = overtaken
 	case behind > 0:
-		d.outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind,
-			roundTime(time.Duration(d.outcome.Drain.TookNs)))
+		d.Outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind,
+			roundTime(time.Duration(d.Outcome.Drain.TookNs)))
 	}
 }
 
@@ -141,15 +126,15 @@ func (d *drainer) atEnd(ctx context.Context) (done bool, why string) {
 // convergeSegments waits until all segments have their responses, then for the local consumers, then for those of all
 // segments. A member that left its group earlier would cause a rebalance.
 func (d *drainer) convergeSegments(ctx context.Context) {
-	limit := phaseTimeout(ctx, d.opts, d.plan.Drain)
-	barrier := d.fixtures.Barrier(d.plan)
+	limit := phaseTimeout(ctx, d.Opts, d.Plan.Drain)
+	barrier := d.Fixtures.Barrier(d.Plan)
 	await := func(what string, step int) {
-		missing, err := barrier.Await(ctx, step, d.clocks.Agreed, limit)
+		missing, err := barrier.Await(ctx, step, d.Clocks.Agreed, limit)
 		if err != nil {
-			d.outcome.Notes = append(d.outcome.Notes, err.Error())
+			d.Outcome.Notes = append(d.Outcome.Notes, err.Error())
 		}
 		if len(missing) > 0 {
-			d.outcome.Findings = append(d.outcome.Findings,
+			d.Outcome.Findings = append(d.Outcome.Findings,
 				report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit),
 					Measured: fmt.Sprintf("not %v", missing)})
 		}
@@ -157,8 +142,8 @@ func (d *drainer) convergeSegments(ctx context.Context) {
 	await("have their responses", rundiscovery.StepAcked)
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
-	for _, f := range d.topics {
-		if ends, err := kclient.EndOffsets(work, d.admin, f.Plan.Name, f.Partitions); err == nil {
+	for _, f := range d.Topics {
+		if ends, err := kclient.EndOffsets(work, d.Admin, f.Plan.Name, f.Partitions); err == nil {
 			for p, end := range ends {
 				f.Ends.High[p].Store(max(f.Base.Load()+end, f.Ends.High[p].Load()))
 			}

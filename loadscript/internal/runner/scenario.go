@@ -244,7 +244,7 @@ func (s *scenario) close() {
 func (s *scenario) verify(ctx context.Context) error {
 	s.meter.phase.Store("verifying")
 	s.show("verifying")
-	limit := max(phaseTimeout(ctx, s.opts, s.Plan.Drain), s.opts.Grace)
+	limit := max(phaseTimeout(ctx, s.Opts, s.Plan.Drain), s.opts.Grace)
 	work, cancel := s.idleContext(context.WithoutCancel(ctx), "verifying", limit)
 	defer cancel()
 	err := newVerifier(s, work).run(work)

@@ -23,45 +23,26 @@ import (
 
 // search is the find_max_rate executor.
 type search struct {
-	plan       *plan.Scenario
-	schedule   *workload.Schedule
-	opts       Options
-	clocks     *measure.Clocks
-	topics     map[string]*flow.Topic
-	inFlight   *flow.InFlight
-	meter      *meter
-	timeline   *measure.Timeline
-	outcome    *evaluate.Outcome
+	*scenario
 	executor   *executor
 	drain      *drainer
-	collect    func(context.Context, flow.Moment) *evaluate.Evaluator
-	metrics    *measure.Metrics
 	firstEvent int // index of the current trial's first event
-
-	flows            []flow.Flow
-	resetObservers   func(context.Context)
-	awaitApplication func(context.Context) (wait func())
 }
 
 // newSearch requires that the scenario's clients are open.
 func newSearch(s *scenario) *search {
-	return &search{
-		plan: s.Plan, schedule: s.Schedule, opts: s.opts, clocks: s.Clocks, topics: s.Topics, inFlight: s.InFlight,
-		meter: s.meter, timeline: s.Timeline,
-		metrics: s.Metrics, outcome: s.Outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
-		flows: s.flows, resetObservers: s.resetObservers, awaitApplication: s.awaitApplication,
-	}
+	return &search{scenario: s, executor: newExecutor(s), drain: newDrainer(s)}
 }
 
 // run tries one rate after another and drains after each. The scenario keeps the measurement of the highest passing
 // rate, or of the last trial if none passed. changes counts the beginnings and ends of incidents.
 func (x *search) run(ctx context.Context, result *report.Scenario, changes *atomic.Int64) {
-	e := x.plan.Executor
-	if x.plan.Warmup > 0 {
+	e := x.Plan.Executor
+	if x.Plan.Warmup > 0 {
 		x.warmUp(ctx)
 	}
-	collectRunning[flow.Observer](x.flows, x.outcome) // An interrupt may come before the first trial.
-	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance, LaterSteps: x.schedule.Script.RecordRate(1) - 1}
+	collectRunning[flow.Observer](x.flows, x.Outcome) // An interrupt may come before the first trial.
+	b := maxrate.Search{Start: e.StartRate, Tolerance: e.Tolerance, LaterSteps: x.Schedule.Script.RecordRate(1) - 1}
 	var kept measurement
 	passed := map[float64]measurement{} // by rate; further trials can lower the result
 	var cooldown time.Duration
@@ -70,14 +51,14 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		if !ok || pace.Sleep(ctx, cooldown) != nil {
 			break
 		}
-		if limit := x.plan.Trial(rate).EntityLimit(); limit != "" {
+		if limit := x.Plan.Trial(rate).EntityLimit(); limit != "" {
 			b.Record(report.Probe{Rate: rate, Detail: "not tried: " + limit, GeneratorLimit: limit}, maxrate.Throttle{}, false)
 			continue
 		}
 		before := changes.Load()
 		probe, throttle, defective := x.try(ctx, rate)
 		m := x.save()
-		if ctx.Err() != nil || flow.Died(x.opts.Dead) {
+		if ctx.Err() != nil || flow.Died(x.Opts.Dead) {
 			if len(b.Trials) == 0 {
 				kept = m // keep the partial measurement
 			}
@@ -91,14 +72,14 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 		if x.meter.monitor.IsAborted() {
 			break
 		}
-		if x.inFlight.Records.Load() > 0 {
-			x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
-				x.label(rate), plan.FormatDuration(x.plan.Drain)))
+		if x.InFlight.Records.Load() > 0 {
+			x.Outcome.Notes = append(x.Outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
+				x.label(rate), plan.FormatDuration(x.Plan.Drain)))
 			break
 		}
 		if (defective || !x.awaitIdle(ctx)) && ctx.Err() == nil {
 			// A lower rate would only hide the defect, so the run fails with this trial's results.
-			x.outcome.Notes = append(x.outcome.Notes,
+			x.Outcome.Notes = append(x.Outcome.Notes,
 				fmt.Sprintf("the search ended at %s without a result: the application failed for another reason than its speed", x.label(rate)))
 			result.Probes = b.Trials
 			x.restore(m)
@@ -109,17 +90,17 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	result.MaxRate, result.MaxRateCaveat = b.Result()
 	if result.MaxRate > 0 {
 		kept, result.MaxRateUndiverted = passed[result.MaxRate], b.Undiverted()
-		if x.plan.HasLifecycle() {
-			result.MaxEntityRate, result.MaxRecordRate = x.plan.SteadyRates(result.MaxRate)
+		if x.Plan.HasLifecycle() {
+			result.MaxEntityRate, result.MaxRecordRate = x.Plan.SteadyRates(result.MaxRate)
 		}
-		x.outcome.Notes = append(x.outcome.Notes,
+		x.Outcome.Notes = append(x.Outcome.Notes,
 			fmt.Sprintf("highest passing rate: %s, after %d trials; latencies, counts and the series are from its last passing trial, "+
 				"and the ledger covers all trials", x.label(result.MaxRate), len(b.Trials)))
 	}
 	if note := b.Throttle.Note("hold"); b.Throttle.Brief() {
-		x.outcome.Findings = append(x.outcome.Findings, report.Finding{Name: "quota", Required: "measured after its burst", Measured: note})
+		x.Outcome.Findings = append(x.Outcome.Findings, report.Finding{Name: "quota", Required: "measured after its burst", Measured: note})
 	} else if note != "" {
-		x.outcome.Notes = append(x.outcome.Notes, note)
+		x.Outcome.Notes = append(x.Outcome.Notes, note)
 	}
 	x.restore(kept)
 	if len(b.Trials) > 0 {
@@ -129,14 +110,14 @@ func (x *search) run(ctx context.Context, result *report.Scenario, changes *atom
 	}
 }
 
-func (x *search) label(rate float64) string { return x.plan.LabelRate(rate, plan.FormatRate) }
+func (x *search) label(rate float64) string { return x.Plan.LabelRate(rate, plan.FormatRate) }
 
 // warmUp runs the warm-up before the first trial.
 func (x *search) warmUp(ctx context.Context) {
-	length := x.plan.Warmup
-	stages := []plan.Stage{{Kind: "hold", Name: "warm-up", Duration: length, From: x.plan.Executor.StartRate,
-		To: x.plan.Executor.StartRate}}
-	x.schedule.SetStages(stages, workload.EndlessWarmup)
+	length := x.Plan.Warmup
+	stages := []plan.Stage{{Kind: "hold", Name: "warm-up", Duration: length, From: x.Plan.Executor.StartRate,
+		To: x.Plan.Executor.StartRate}}
+	x.Schedule.SetStages(stages, workload.EndlessWarmup)
 	stop := x.meter.start(context.WithoutCancel(ctx))
 	x.executor.runOpen(ctx, stages, 0)
 	x.awaitDrain(ctx)
@@ -166,20 +147,20 @@ func (x *search) awaitIdle(ctx context.Context) bool {
 // try offers one rate for its trial, drains, and evaluates the SLO. defective is set if replies failed for another
 // reason than overload.
 func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxrate.Throttle, defective bool) {
-	e, trial := x.plan.Executor, x.plan.Trial(rate)
-	x.schedule.SetStages(trial.Stages, trial.Warmup)
+	e, trial := x.Plan.Executor, x.Plan.Trial(rate)
+	x.Schedule.SetStages(trial.Stages, trial.Warmup)
 	x.resetObservers(ctx)
-	x.clocks.Start(x.plan.Start)
+	x.Clocks.Start(x.Plan.Start)
 	x.reset()
-	x.timeline.Begin(fmt.Sprintf("%s at %s", x.plan.Name, x.label(rate)), time.Now())
+	x.Timeline.Begin(fmt.Sprintf("%s at %s", x.Plan.Name, x.label(rate)), time.Now())
 	stop := x.meter.start(context.WithoutCancel(ctx))
 	x.executor.runOpen(ctx, trial.Stages, 0)
 	x.awaitDrain(ctx)
 	stop()
 
 	evaluator := x.collect(ctx, flow.TrialEnded)
-	r := evaluate.Describe(x.schedule, x.outcome.Topics)
-	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
+	r := evaluate.Describe(x.Schedule, x.Outcome.Topics)
+	r.Drain, r.Series = x.Outcome.Drain, x.meter.monitor.Series()
 	evaluator.Totals(&r)
 	probe := report.Probe{Rate: rate, Pass: true}
 	var details []string
@@ -203,7 +184,7 @@ func (x *search) try(ctx context.Context, rate float64) (_ report.Probe, _ maxra
 	for _, text := range failures {
 		fail(text)
 	}
-	probe.Diverted = reply.Sum(x.outcome.Replies.Slots).Diverted
+	probe.Diverted = reply.Sum(x.Outcome.Replies.Slots).Diverted
 	if probe.Diverted > 0 {
 		details = append(details, humanize.Count(probe.Diverted)+" diverted")
 	}
@@ -231,12 +212,12 @@ type measurement struct {
 // save moves the current trial's measurement out. No record may be in flight.
 func (x *search) save() measurement {
 	out := measurement{
-		stages: x.plan.Stages, metrics: x.metrics.Save(), observations: x.meter.monitor.Observations,
-		stalls: map[*flow.Topic][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
-		first: x.firstEvent, end: x.timeline.Len(), watched: x.outcome.Watched, replies: x.outcome.Replies,
-		entities: x.outcome.Entities,
+		stages: x.Plan.Stages, metrics: x.Metrics.Save(), observations: x.meter.monitor.Observations,
+		stalls: map[*flow.Topic][]measure.StallTracker{}, counts: x.Outcome.Counts, drain: x.Outcome.Drain,
+		first: x.firstEvent, end: x.Timeline.Len(), watched: x.Outcome.Watched, replies: x.Outcome.Replies,
+		entities: x.Outcome.Entities,
 	}
-	for _, f := range x.topics {
+	for _, f := range x.Topics {
 		out.stalls[f] = f.Stalls
 	}
 	return out
@@ -244,11 +225,11 @@ func (x *search) save() measurement {
 
 // reset clears all measurements for the next trial.
 func (x *search) reset() {
-	x.metrics.Reset()
-	for _, f := range x.topics {
+	x.Metrics.Reset()
+	for _, f := range x.Topics {
 		f.Stalls = make([]measure.StallTracker, f.Partitions)
 	}
-	x.outcome.Counts, x.outcome.Drain, x.firstEvent = pace.Counts{}, report.Drain{}, x.timeline.Len()
+	x.Outcome.Counts, x.Outcome.Drain, x.firstEvent = pace.Counts{}, report.Drain{}, x.Timeline.Len()
 	x.meter.phase.Store("running")
 	x.meter.sampler.Rebase()
 	x.meter.monitor.Reset()
@@ -259,13 +240,13 @@ func (x *search) restore(from measurement) {
 	if from.stages == nil {
 		return // no trial ran
 	}
-	x.metrics.Restore(from.metrics)
+	x.Metrics.Restore(from.metrics)
 	x.meter.monitor.Restore(from.observations)
 	for f, stalls := range from.stalls {
 		f.Stalls = stalls
 	}
-	x.outcome.Counts, x.outcome.Drain = from.counts, from.drain
-	x.outcome.Watched, x.outcome.Replies, x.outcome.Entities = from.watched, from.replies, from.entities
-	x.schedule.SetStages(from.stages, x.plan.RampUp())
-	x.timeline.Keep(from.first, from.end)
+	x.Outcome.Counts, x.Outcome.Drain = from.counts, from.drain
+	x.Outcome.Watched, x.Outcome.Replies, x.Outcome.Entities = from.watched, from.replies, from.entities
+	x.Schedule.SetStages(from.stages, x.Plan.RampUp())
+	x.Timeline.Keep(from.first, from.end)
 }

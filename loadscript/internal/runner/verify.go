@@ -13,17 +13,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/cluster/kclient"
 	"github.com/streambus/streambus/loadscript/internal/cluster/setup"
-	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/flow"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
-	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan/workload"
@@ -31,12 +28,7 @@ import (
 
 // verifier completes the ledger of each topic after the load. At least one reader must have read the whole topic.
 type verifier struct {
-	plan    *plan.Scenario
-	opts    Options
-	admin   *kadm.Client
-	clocks  *measure.Clocks
-	topics  map[string]*flow.Topic
-	outcome *evaluate.Outcome
+	*flow.Env
 	// disrupted is set if brokers may have lost records that consumers had already received.
 	disrupted bool
 	reading   kclient.Config // of the clients that read back
@@ -46,9 +38,7 @@ type verifier struct {
 }
 
 func newVerifier(s *scenario, idle *setup.IdleContext) *verifier {
-	return &verifier{plan: s.Plan, opts: s.opts, admin: s.Admin, clocks: s.Clocks, topics: s.Topics,
-		outcome: s.Outcome, idle: idle,
-		disrupted: s.incidents.seen.Load() > 0 || s.opts.drill()}
+	return &verifier{Env: s.Env, idle: idle, disrupted: s.incidents.seen.Load() > 0 || s.Opts.Drill}
 }
 
 // advance counts offsets that were read back, and restarts the timeout.
@@ -58,11 +48,11 @@ func (a *verifier) advance(offsets int64) {
 
 // addBrokers lets the clients that read back bootstrap from any broker, because the given ones may be down by now.
 func (a *verifier) addBrokers(ctx context.Context) {
-	a.reading = a.opts.client()
-	if flow.Died(a.opts.Dead) || !a.disrupted && len(a.plan.Faults) == 0 {
+	a.reading = a.Links.Client
+	if flow.Died(a.Opts.Dead) || !a.disrupted && len(a.Plan.Faults) == 0 {
 		return
 	}
-	meta, _ := a.admin.BrokerMetadata(ctx) // the next request reports an unreachable cluster
+	meta, _ := a.Admin.BrokerMetadata(ctx) // the next request reports an unreachable cluster
 	a.reading.Brokers = slices.Clone(a.reading.Brokers)
 	for _, b := range meta.Brokers {
 		a.reading.Brokers = append(a.reading.Brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
@@ -72,9 +62,9 @@ func (a *verifier) addBrokers(ctx context.Context) {
 // run verifies all topics and stores their verdicts in the outcome.
 func (a *verifier) run(work context.Context) error {
 	a.addBrokers(work)
-	settings := setup.TopicSettings(work, a.admin, slices.Collect(maps.Keys(a.topics))...)
-	list := a.plan.Topics()
-	a.outcome.Verdicts = make([]ledger.Verdict, len(list))
+	settings := setup.TopicSettings(work, a.Admin, slices.Collect(maps.Keys(a.Topics))...)
+	list := a.Plan.Topics()
+	a.Outcome.Verdicts = make([]ledger.Verdict, len(list))
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentVerify)
@@ -82,11 +72,11 @@ func (a *verifier) run(work context.Context) error {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			f := a.topics[t.Name]
+			f := a.Topics[t.Name]
 			if actual := settings[t.Name]; actual != nil { // the settings may have changed during the run
 				f.Settings = actual
 			}
-			if a.outcome.Verdicts[i], errs[i] = a.topic(work, f); errs[i] != nil {
+			if a.Outcome.Verdicts[i], errs[i] = a.topic(work, f); errs[i] != nil {
 				errs[i] = fmt.Errorf("cannot verify topic %s: %w", t.Name, errs[i])
 			} else {
 				a.advance(0)
@@ -101,17 +91,17 @@ func (a *verifier) run(work context.Context) error {
 const maxConcurrentVerify = 8
 
 func (a *verifier) topic(ctx context.Context, f *flow.Topic) (ledger.Verdict, error) {
-	if a.plan.IsDeadLetterTopic(f.Plan.Name) {
+	if a.Plan.IsDeadLetterTopic(f.Plan.Name) {
 		return f.Ledger.Verify(nil), a.readDeadLetters(ctx, f)
 	}
-	elapsed := a.clocks.Load.Now()
-	expires := f.Expires(a.plan, elapsed)
-	someYoung := f.MarkYoung(a.plan, elapsed)
+	elapsed := a.Clocks.Load.Now()
+	expires := f.Expires(a.Plan, elapsed)
+	someYoung := f.MarkYoung(a.Plan, elapsed)
 	err := a.ensureRead(ctx, f, expires && !someYoung)
 	var starts []int64
 	if expires {
 		// on error, no record counts as expired, which is the strict choice
-		starts, _ = kclient.StartOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
+		starts, _ = kclient.StartOffsets(ctx, a.Admin, f.Plan.Name, f.Partitions)
 		for p := range starts {
 			starts[p] += f.Base.Load()
 		}
@@ -127,11 +117,11 @@ func (a *verifier) topic(ctx context.Context, f *flow.Topic) (ledger.Verdict, er
 // ensureRead finds a consumer that read the whole topic, or else reads the topic back. expires reports whether
 // retention may have deleted the records of every flow.
 func (a *verifier) ensureRead(ctx context.Context, f *flow.Topic, expires bool) error {
-	if flow.Died(a.opts.Dead) {
+	if flow.Died(a.Opts.Dead) {
 		return fmt.Errorf("%w: the broker has exited", kclient.ErrUnreachable)
 	}
-	ends, err := kclient.EndOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
-	if err != nil && !a.opts.Segment.Distributed() && a.deleted(ctx, f) {
+	ends, err := kclient.EndOffsets(ctx, a.Admin, f.Plan.Name, f.Partitions)
+	if err != nil && !a.Opts.Segment.Distributed() && a.deleted(ctx, f) {
 		f.Deleted = true
 		reader := f.Ledger.LogReader("reading back", a.transactional(f)) // a deleted topic has nothing left to read
 		for p := range f.Partitions {
@@ -140,17 +130,17 @@ func (a *verifier) ensureRead(ctx context.Context, f *flow.Topic, expires bool) 
 		return nil
 	}
 	if err != nil {
-		return a.opts.client().Explain(a.plan.Drain, err)
+		return a.Links.Client.Explain(a.Plan.Drain, err)
 	}
-	if a.opts.Segment.Distributed() {
-		if len(a.plan.Verify) == 0 {
+	if a.Opts.Segment.Distributed() {
+		if len(a.Plan.Verify) == 0 {
 			return nil
 		}
 		return a.readBack(ctx, f, ends) // each segment reads some partitions; the merge sees them all
 	}
 	complete := false
 	// After damage to the brokers' files, what consumers received says nothing about what the cluster still has.
-	mustReadBack := f.Ledger.Diverged() || a.plan.Injects(plan.OnData) || (a.disrupted && written(a.plan, f.Plan.Name))
+	mustReadBack := f.Ledger.Diverged() || a.Plan.Injects(plan.OnData) || (a.disrupted && written(a.Plan, f.Plan.Name))
 	for p, end := range ends {
 		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
 		mustReadBack = mustReadBack || f.Base.Load()+end < f.Ledger.End(int32(p))
@@ -171,19 +161,19 @@ func (a *verifier) ensureRead(ctx context.Context, f *flow.Topic, expires bool) 
 		// Only a read_committed consumer can tell the outcome of transactions.
 		complete = complete || all && (r.ReadCommitted || !a.transactional(f))
 	}
-	if len(a.plan.Verify) == 0 {
+	if len(a.Plan.Verify) == 0 {
 		return nil // the script verifies no invariant, so skip the cost of reading back
 	}
 	if !expires && f.Base.Load() == 0 { // a record that was delivered and then deleted still counts as lost
-		starts, err := kclient.StartOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
+		starts, err := kclient.StartOffsets(ctx, a.Admin, f.Plan.Name, f.Partitions)
 		if err != nil {
-			return a.opts.client().Explain(a.plan.Drain, err)
+			return a.Links.Client.Explain(a.Plan.Drain, err)
 		}
 		for p, start := range starts {
 			mustReadBack = mustReadBack || start > f.Begin[p]
 		}
 	}
-	if !mustReadBack && (complete || !written(a.plan, f.Plan.Name) && len(f.Readers) > 0) {
+	if !mustReadBack && (complete || !written(a.Plan, f.Plan.Name) && len(f.Readers) > 0) {
 		return nil
 	}
 	return a.readBack(ctx, f, ends)
@@ -193,7 +183,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *flow.Topic, expires bool) 
 // several consecutive responses must agree.
 func (a *verifier) deleted(ctx context.Context, f *flow.Topic) bool {
 	for range deletedChecks {
-		details, err := a.admin.ListTopics(ctx, f.Plan.Name)
+		details, err := a.Admin.ListTopics(ctx, f.Plan.Name)
 		if d, ok := details[f.Plan.Name]; err != nil || ok && !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 			return false
 		}
@@ -225,12 +215,12 @@ func mayExpireUnread(sc *plan.Scenario, f *flow.Topic) bool {
 
 // transactional reports whether the scenario writes to the topic in transactions.
 func (a *verifier) transactional(f *flow.Topic) bool {
-	for _, p := range a.plan.Produce {
+	for _, p := range a.Plan.Produce {
 		if p.Transaction != nil && p.Topic.Name == f.Plan.Name {
 			return true
 		}
 	}
-	return a.plan.Processed(f.Plan.Name)
+	return a.Plan.Processed(f.Plan.Name)
 }
 
 // readBack reads a topic with a new client, from where the scenario began to the current end offsets.
@@ -241,12 +231,12 @@ func (a *verifier) readBack(ctx context.Context, f *flow.Topic, ends []int64) er
 		isolation = kgo.ReadCommitted()
 	}
 	reader = f.Ledger.LogReader("reading back", a.transactional(f))
-	starts, err := kclient.StartOffsets(ctx, a.admin, f.Plan.Name, f.Partitions)
+	starts, err := kclient.StartOffsets(ctx, a.Admin, f.Plan.Name, f.Partitions)
 	if err != nil {
 		return fmt.Errorf("%w: %w", kclient.ErrUnreachable, err)
 	}
 	base := f.Base.Load()
-	next, position := unread(f, reader, starts, ends, a.opts.Segment)
+	next, position := unread(f, reader, starts, ends, a.Opts.Segment)
 	left := len(next)
 	if left == 0 {
 		return nil
@@ -344,9 +334,9 @@ func unread(f *flow.Topic, reader *ledger.Reader, starts, ends []int64,
 
 // readDeadLetters passes the dead letters that the run added to a topic to their share groups.
 func (a *verifier) readDeadLetters(ctx context.Context, t *flow.Topic) error {
-	ends, err := kclient.EndOffsets(ctx, a.admin, t.Plan.Name, t.Partitions)
+	ends, err := kclient.EndOffsets(ctx, a.Admin, t.Plan.Name, t.Partitions)
 	if err != nil {
-		return a.opts.client().Explain(a.plan.Drain, err)
+		return a.Links.Client.Explain(a.Plan.Drain, err)
 	}
 	unread := map[int32]kgo.Offset{}
 	for p, end := range ends {

@@ -16,9 +16,8 @@ import (
 
 // violationWatcher checks the ledgers while the load runs, and announces violations as it finds them (D11).
 type violationWatcher struct {
-	run    *flow.Env
-	topics map[string]*flow.Topic
-	flows  *[]flow.Flow // grows while the scenario is prepared
+	run   *flow.Env
+	flows *[]flow.Flow // grows while the scenario is prepared
 
 	suspected map[string]int64 // by topic: the records that the previous check found skipped
 	announced map[string]int64 // by invariant: the count at its last announcement
@@ -34,8 +33,7 @@ const (
 )
 
 func newViolationWatcher(s *scenario) *violationWatcher {
-	return &violationWatcher{run: s.Env, topics: s.Topics, flows: &s.flows,
-		suspected: map[string]int64{}, announced: map[string]int64{}}
+	return &violationWatcher{run: s.Env, flows: &s.flows, suspected: map[string]int64{}, announced: map[string]int64{}}
 }
 
 // watch checks the ledgers until ctx ends.
@@ -44,7 +42,7 @@ func (w *violationWatcher) watch(ctx context.Context) {
 		begun := time.Now()
 		var verdicts []ledger.Verdict
 		for _, t := range w.run.Plan.Topics() {
-			verdicts = append(verdicts, w.check(ctx, w.topics[t.Name]))
+			verdicts = append(verdicts, w.check(ctx, w.run.Topics[t.Name]))
 		}
 		var soFar evaluate.Outcome
 		collectRunning[flow.Consumer](*w.flows, &soFar)
