@@ -205,7 +205,7 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if err != nil {
 		return err
 	}
-	opts.Brokers, opts.Only, opts.Unreachable = l.brokers, f.only, f.unreachable
+	opts.Brokers, opts.Unreachable = l.brokers, f.unreachable
 	opts.SkipTopicCheck = opts.SkipTopicCheck || f.randomBytes
 	if opts.Security, err = f.security(l.brokers); err != nil {
 		return err

@@ -30,7 +30,6 @@ import (
 type runOptions struct {
 	Brokers    []string // host:port; empty = start the embedded cluster
 	Out        string   // results directory; may not exist yet
-	Only       string   // --only; already applied to the plan
 	Quiet      bool     // hide progress
 	Format     string   // summary format: "text", "json" or "kafka-perf"
 	Brief      bool     // print a brief summary, for repeated runs

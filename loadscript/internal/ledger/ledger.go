@@ -87,12 +87,6 @@ func (t *Topic) Name() string { return t.name }
 // Partitions is the number of partitions.
 func (t *Topic) Partitions() int32 { return int32(len(t.streams)) }
 
-// RunID returns the run ID in the stamps of this ledger's records.
-func (t *Topic) RunID() uint64 { return t.runID }
-
-// Acked is the number of records acknowledged so far.
-func (t *Topic) Acked() int64 { return t.acked.Load() }
-
 // End returns the offset after the partition's highest acknowledged one, or 0. A log that ends before it has lost
 // records.
 func (t *Topic) End(partition int32) (end int64) {
@@ -244,9 +238,6 @@ func (t *Topic) LogReader(name string, committed bool) *Reader {
 	r.committed, r.log = committed, true
 	return r
 }
-
-// Name is the reader's name.
-func (r *Reader) Name() string { return r.name }
 
 // Read decodes a record's stamp and classifies the record. first is true for the first intact delivery of one of this
 // run's records to this reader, which is the one whose latency counts.

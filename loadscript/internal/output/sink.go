@@ -40,7 +40,6 @@ type Recorder struct {
 	hlog    *appender
 	events  *appender
 	log     *hist.Log
-	rows    int64
 	running map[string]*recording // by scenario name
 }
 
@@ -111,7 +110,6 @@ func (r *Recorder) Second(scenario string, row report.Second, latencies map[stri
 	if c == nil {
 		return
 	}
-	r.rows++
 	stage := ""
 	if c.planned != nil {
 		stage = PlannedStage(c.planned, row, time.Duration(row.TNs-row.WidthNs))
@@ -205,13 +203,6 @@ func (r *Recorder) Event(scenario string, e report.Event) {
 
 func (r *Recorder) event(l eventLine) {
 	r.events.do(func(w io.Writer) error { return json.NewEncoder(w).Encode(l) })
-}
-
-// Rows is how many seconds were written.
-func (r *Recorder) Rows() int64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.rows
 }
 
 // Close closes the files and returns the first error of each.

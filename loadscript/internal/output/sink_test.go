@@ -80,8 +80,9 @@ func TestRecorderKeepsWhatWasMeasuredSoFar(t *testing.T) {
 		t.Errorf("events %q: %v", events, err)
 	}
 	record(rec, "soak", 25) // a two-hour scenario: ten-second intervals, the last one partial
-	if err := rec.Close(); err != nil || rec.Rows() != 29 {
-		t.Errorf("%d rows, %v", rec.Rows(), err)
+	err = rec.Close()
+	if n := len(lines(t, filepath.Join(dir, SeriesFile))); err != nil || n != 1+29 {
+		t.Errorf("%d lines in series.csv, %v", n, err)
 	}
 	if log := lines(t, filepath.Join(dir, LatencyFile)); len(log) != 3+8+3*2 {
 		t.Errorf("%d lines in latency.hlog, want 17", len(log))
