@@ -6,7 +6,7 @@ project_name: streambus
 
 # A build without a tag has the last version in internal/release/releases.txt.
 snapshot:
-  version_template: 0.9.0
+  version_template: 0.10.0
 
 before:
   hooks:

@@ -20,7 +20,7 @@ func lastRelease() string {
 // checkpoint.
 func TestDirectoryOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"0.6", "0.7", lastRelease()} {
+	for _, version := range []string{"0.6", "0.7", "0.8", lastRelease()} {
 		t.Run(version, func(t *testing.T) { opensWhole(t, version) })
 	}
 }
