@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"sync/atomic"
@@ -32,6 +33,7 @@ func BenchmarkStorage_Send(b *testing.B) {
 			in, client := pair(s)
 			out, err := newSender(in.conn, new(Counters), time.Minute)
 			benchrun.Check(s, err)
+			benchrun.Check(s, useReno(out.raw))
 			if !zeroCopy {
 				out.raw = nil
 			}
@@ -51,6 +53,15 @@ func BenchmarkStorage_Send(b *testing.B) {
 			}}
 		})
 	})
+}
+
+// useReno gives a socket the congestion control that every kernel has. BBR paces even on the loopback interface, and its
+// timers then cost more than the copy.
+func useReno(raw syscall.RawConn) (err error) {
+	controlErr := raw.Control(func(fd uintptr) {
+		err = unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno")
+	})
+	return cmp.Or(controlErr, err)
 }
 
 // dropReceived lets the kernel drop what a socket has received, and reports whether the connection has ended. A client on
