@@ -32,7 +32,7 @@ func Find(requested string) (string, error) {
 	if path, err := exec.LookPath("streambus"); err == nil {
 		return path, nil
 	}
-	return "", fmt.Errorf("%w next to loadscript or in PATH. Build it with `go build -o bin/ ./broker/cmd/streambus ./loadscript/cmd/loadscript`, "+
+	return "", fmt.Errorf("%w next to loadscript or in PATH. Install it with `go install github.com/streambus/streambus/broker/cmd/streambus@latest`, "+
 		"set --streambus PATH, or use a running cluster with --brokers HOST:PORT", ErrNoBinary)
 }
 

@@ -53,6 +53,17 @@ func producerParamsWith(own Param) []Param {
 	return list
 }
 
+// addedIn returns a copy of params in which all but the older ones were added in version.
+func addedIn(version string, params []Param, older ...string) []Param {
+	list := slices.Clone(params)
+	for i, p := range list {
+		if !slices.Contains(older, p.Name) {
+			list[i].Since = version
+		}
+	}
+	return list
+}
+
 var weightParam = Param{Name: "weight", Type: optional(typeWeight), Default: starlark.None,
 	Doc: "the flow's share of the scenario's rate in every stage, relative to the other flows' weights; None: an even share"}
 

@@ -48,9 +48,12 @@ var replayTables = []*Builtin{{
 		{Name: "key", Type: typeKey, Default: starlark.None, Example: "gen.uuid()",
 			Doc: "replaces the keys; a random generator gives equal captured keys the same new key; None: the captured keys"},
 		weightParam,
-	}, producerParamsWith(partitionerParam(`; or "recorded" to keep each record's partition, or "key" for the default hash; `+
-		`None: "recorded", unless the keys change`, "recorded", "key"))...),
+	}, addedIn("0.10", producerParamsWith(replayPartitioner),
+		"producers", "headers", "acks", "idempotent", "compression", "linger", "batch", "transaction", "partitioner", "client_id")...),
 }}
+
+var replayPartitioner = partitionerParam(`; or "recorded" to keep each record's partition, or "key" for the default hash; `+
+	`None: "recorded", unless the keys change`, "recorded", "key")
 
 const (
 	wantReplayTo = `a topic, or a dict such as {"orders": "orders-test"}`

@@ -42,7 +42,7 @@ var lifecycleTable = &Builtin{
 			Doc: `key of the entity's records, built from gen.entity(…), such as order["id"]`},
 		{Name: "rate", Type: optional(typeRecordRate), Default: starlark.None, Unit: "entities per second", Doc: ownRateDoc, Example: `"50/s"`},
 		weightParam,
-	}, producerParams...),
+	}, addedIn("0.10", producerParams, "producers", "compression", "linger", "batch", "partitioner", "client_id")...),
 }
 
 var stepTable = &Builtin{
@@ -60,7 +60,7 @@ var stepTable = &Builtin{
 				"any step but the first can follow, also repeatedly; None: the entity ends"},
 		{Name: "key", Type: optional(typeKey), Default: starlark.None, Example: entityKeyExample,
 			Doc: "another key for this topic, which all its steps must have; None: the lifecycle's"},
-	}, producerParams...),
+	}, addedIn("0.10", producerParams, "headers")...),
 }
 
 // entityTables define the fields of entities.
