@@ -67,7 +67,7 @@ var clusterDefs = []Def{
 		Doc: "How often changed high watermarks are written to disk, but at most every 100 ms. After a crash, a partition below min ISR is readable up to its last checkpoint."},
 	{Name: "replica.lag.time.max.ms", Kind: Long, Default: "10000", Lo: 100, Hi: maxInt64, Importance: High, ClusterOnly: true,
 		Doc:           "The leader removes a follower from the ISR when it has not been caught up for this long; acks=all then no longer waits for it. A follower whose disk is full leaves immediately, if `min.insync.replicas` allows that.",
-		DefaultReason: "With Kafka's 30000, one stalled disk blocks producers for half a minute."},
+		DefaultReason: "With Kafka's 30000, one follower that stops fetching blocks producers for half a minute."},
 	{Name: "replica.selector.class", Kind: String, Nullable: true, ClusterOnly: true, Check: oneOfSelectors,
 		Doc: "If set to " + rackSelector +
 			", a consumer that sets client.rack fetches from an in-sync replica in that rack (broker.rack). Otherwise all consumers fetch from the leader."},

@@ -5,7 +5,7 @@ import "slices"
 // logDefs are the log settings, most of them defaults for TopicDefs.
 var logDefs = []Def{
 	{Name: "log.flush.interval.messages", Kind: Long, Default: "1", Lo: 1, Hi: maxInt64, Importance: High, Dynamic: true,
-		Doc:           "1: the broker flushes each record to disk before acknowledging it. Above 1: it acknowledges records from the page cache, and flushes a partition before it acknowledges that many unflushed ones, or after log.flush.interval.ms. Kafka's default, 9223372036854775807, acts as 1 unless log.flush.interval.ms sets a time limit. Default for flush.messages of topics.",
+		Doc:           "1: each record is flushed to disk before it is acknowledged. Above 1: the broker acknowledges records from the page cache, and flushes a partition before it acknowledges that many unflushed ones, or after log.flush.interval.ms. Kafka's default, 9223372036854775807, acts as 1 unless log.flush.interval.ms sets a time limit. Default for flush.messages of topics.",
 		DefaultReason: "Kafka does not flush and relies on replication, so a single broker would lose acknowledged records in a power failure. Group commit makes flushing cheap."},
 	{Name: "log.flush.interval.ms", WhileUnset: ShowNull, Kind: Long, Default: "9223372036854775807", Lo: 1, Hi: maxInt64, Importance: High, Dynamic: true,
 		Doc: "The maximum time until the broker flushes records that it acknowledged from the page cache (log.flush.interval.messages above 1). The maximum value sets no time limit. Default for flush.ms of topics."},

@@ -34,7 +34,7 @@ var TopicDefs = []Def{
 	{Name: "file.delete.delay.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.segment.delete.delay.ms", NoEffect: deleteDelay,
 		Doc: "The delay before the files of a deleted segment are removed."},
 	{Name: "flush.messages", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.flush.interval.messages",
-		Doc: "1: the broker flushes each record to disk before acknowledging it. Above 1: it acknowledges records from the page cache, and flushes a partition before it acknowledges that many unflushed ones, or after flush.ms. Kafka's default, 9223372036854775807, acts as 1 unless flush.ms sets a time limit."},
+		Doc: "1: each record is flushed to disk before it is acknowledged. Above 1: the broker acknowledges records from the page cache, and flushes a partition before it acknowledges that many unflushed ones, or after flush.ms. Kafka's default, 9223372036854775807, acts as 1 unless flush.ms sets a time limit."},
 	{Name: "flush.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.flush.interval.ms",
 		Doc: "The maximum time until the broker flushes records that it acknowledged from the page cache. 0 acts as flush.messages=1, and the maximum value sets no time limit."},
 	{Name: "follower.replication.throttled.replicas", Kind: List, Check: checkThrottled,
