@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -31,7 +32,7 @@ func Same(t testing.TB, file string, text []byte, rewrite bool) {
 }
 
 // Commands returns the reference page of a program's commands, as --help shows them. Each shared command describes help
-// text (Long) and flags that several commands have in common: the page prints them once, under the title in Short.
+// text (Long), flags or both that several commands have in common: the page prints them once, under the title in Short.
 func Commands(root *cobra.Command, shared ...*cobra.Command) []byte {
 	p := page{shared: shared}
 	fmt.Fprintf(&p, "# Commands of %s\n\nGenerated from the program by `make docs`; do not edit.\n\n", root.Name())
@@ -58,19 +59,23 @@ type described struct {
 
 // describe writes the sections of a command and of its subcommands.
 func (p *page) describe(c *cobra.Command) {
-	long, flags, inherited, links := cmp.Or(c.Long, c.Short+"."), c.NonInheritedFlags(), c.InheritedFlags(), ""
+	long, flags, inherited := cmp.Or(c.Long, c.Short+"."), c.NonInheritedFlags(), c.InheritedFlags()
+	var flagLinks, textLinks []string
 	for _, s := range p.shared {
+		if !s.HasPersistentFlags() {
+			if strings.Contains(long, s.Long) {
+				long, textLinks = strings.Replace(long, s.Long, "", 1), append(textLinks, link(s))
+			}
+			continue
+		}
 		inherited = without(inherited, s.PersistentFlags())
 		if without(s.PersistentFlags(), flags).HasFlags() {
 			continue
 		}
 		long, flags = strings.Replace(long, s.Long, "", 1), without(flags, s.PersistentFlags())
-		subject, title := "It also takes", strings.ToLower(s.Short)
-		if c.HasAvailableSubCommands() {
-			subject = "It and its subcommands also take"
-		}
-		links += fmt.Sprintf("%s the [%s](#%s).\n\n", subject, title, strings.ReplaceAll(title, " ", "-"))
+		flagLinks = append(flagLinks, link(s))
 	}
+	long = blankLines.ReplaceAllString(long, "\n\n")
 
 	fmt.Fprintf(p, "## `%s`\n\n```\n%s\n\nUsage: %s\n", c.CommandPath(), strings.TrimSpace(long), c.UseLine())
 	if c.Example != "" {
@@ -84,11 +89,20 @@ func (p *page) describe(c *cobra.Command) {
 		}
 		fmt.Fprintf(p, "\nInherits the flags of `%s`.\n", from.CommandPath())
 	}
-	p.WriteString("```\n\n" + links)
+	p.WriteString("```\n\n")
+	p.writeLinks("See also", textLinks)
+	if c.HasAvailableSubCommands() {
+		p.writeLinks("It and its subcommands also take the", flagLinks)
+	} else {
+		p.writeLinks("It also takes the", flagLinks)
+	}
 
 	if !c.HasParent() {
 		for _, s := range p.shared {
-			text := strings.TrimSpace(s.Long) + "\n\nFlags:\n" + s.PersistentFlags().FlagUsages()
+			text := strings.TrimSpace(s.Long) + "\n"
+			if s.HasPersistentFlags() {
+				text += "\nFlags:\n" + s.PersistentFlags().FlagUsages()
+			}
 			fmt.Fprintf(p, "## %s\n\n```\n%s```\n\n", s.Short, strings.TrimLeft(text, "\n"))
 		}
 	}
@@ -100,6 +114,28 @@ func (p *page) describe(c *cobra.Command) {
 			p.describe(sub)
 		}
 	}
+}
+
+// blankLines matches the gap that removing a shared paragraph leaves.
+var blankLines = regexp.MustCompile(`\n{3,}`)
+
+// link returns a link to the section of a shared command.
+func link(shared *cobra.Command) string {
+	title := strings.ToLower(shared.Short)
+	return fmt.Sprintf("[%s](#%s)", title, strings.ReplaceAll(title, " ", "-"))
+}
+
+// writeLinks writes a sentence that begins with lead and lists the links, if there are any.
+func (p *page) writeLinks(lead string, links []string) {
+	if len(links) == 0 {
+		return
+	}
+	last := len(links) - 1
+	list := links[last]
+	if last > 0 {
+		list = strings.Join(links[:last], ", ") + " and " + list
+	}
+	fmt.Fprintf(p, "%s %s.\n\n", lead, list)
 }
 
 // writeFlags describes a command's flags. It only names those that an earlier command of the same family has described.

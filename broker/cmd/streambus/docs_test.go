@@ -17,7 +17,16 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the reference pages and th
 func TestDocs(t *testing.T) {
 	connection := &cobra.Command{Short: "Connection flags", Long: connectionHelp}
 	new(remote).flags(connection)
-	pages.Same(t, "../../../docs/reference/cli.md", pages.Commands(rootCommand(), connection), *rewrite)
+	page := pages.Commands(rootCommand(), connection,
+		&cobra.Command{Short: "Positions", Long: positionsHelp},
+		&cobra.Command{Short: "Copying a topic", Long: copyHelp},
+		&cobra.Command{Short: "Quota entities", Long: quotaEntitiesHelp},
+		&cobra.Command{Short: "Quota keys", Long: quotaKeysHelp},
+		&cobra.Command{Short: "Schema files", Long: schemaFileHelp},
+		&cobra.Command{Short: "Bucket arguments", Long: bucketHelp},
+		&cobra.Command{Short: "Findings in log files", Long: findingsHelp},
+	)
+	pages.Same(t, "../../../docs/reference/cli.md", page, *rewrite)
 	var settings bytes.Buffer
 	if err := config.Docs(&settings); err != nil {
 		t.Fatal(err)

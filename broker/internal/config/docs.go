@@ -137,8 +137,8 @@ func (d *Def) facts() string {
 	if d.TieredDefault != "" {
 		facts = append(facts, "with tiered storage "+d.TieredDefault)
 	}
-	if d.Kind == Int || d.Kind == Long {
-		facts = append(facts, d.validRange())
+	if bounds := d.bounds(); (d.Kind == Int || d.Kind == Long) && bounds != "" {
+		facts = append(facts, bounds)
 	}
 	facts = append(facts, d.Importance.String()+" importance")
 	if d.Dynamic {

@@ -74,14 +74,23 @@ func (d *Def) limits() (lo, hi int64) {
 
 // validRange describes the numbers that d accepts.
 func (d *Def) validRange() string {
+	bounds := d.bounds()
+	if strings.HasPrefix(bounds, "at least") {
+		bounds = "of " + bounds
+	}
+	return strings.TrimSpace("a whole number " + bounds)
+}
+
+// bounds describes the limits of d that are narrower than those of its kind, or returns "".
+func (d *Def) bounds() string {
 	lo, hi := d.limits()
 	switch {
 	case lo == math.MinInt64 || lo == math.MinInt32 || lo == math.MinInt16:
-		return "a whole number"
+		return ""
 	case hi == maxInt64 || hi == maxInt32 || hi == math.MaxInt16:
-		return fmt.Sprintf("a whole number of at least %d", lo)
+		return fmt.Sprintf("at least %d", lo)
 	}
-	return fmt.Sprintf("a whole number from %d to %d", lo, hi)
+	return fmt.Sprintf("from %d to %d", lo, hi)
 }
 
 func splitList(s string) []string {

@@ -123,7 +123,7 @@ func anchor(heading string) string {
 
 // minShared is how many built-ins of a chapter must have the same result or argument for the chapter to describe it
 // once, at its top.
-const minShared = 4
+const minShared = 3
 
 const argumentHeader = "| argument | type | default | description |\n|---|---|---|---|\n"
 
