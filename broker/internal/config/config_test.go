@@ -322,8 +322,9 @@ func TestDocsAndTable(t *testing.T) {
 			t.Errorf("%s: duplicate, undocumented, or also listed as ignored", d.Name)
 		}
 		seen[d.Name] = true
-		if head, line := "## `"+d.Name+"`", "* `"+d.Name+"`: "; !strings.Contains(docs.String(), head) &&
-			!strings.Contains(docs.String(), line) {
+		described := strings.Contains(docs.String(), "## `"+d.Name+"`") || strings.Contains(docs.String(), "* `"+d.Name+"`: ")
+		named := d.NoEffect != "" && strings.Contains(docs.String(), "`"+d.Name+"`")
+		if !described && !named {
 			t.Errorf("docs lack %s", d.Name)
 		}
 	}

@@ -29,7 +29,7 @@ func Docs(w io.Writer) error {
 	withoutEffect := slices.DeleteFunc(slices.Concat(Defs, TopicDefs), func(d Def) bool { return d.NoEffect == "" })
 	for len(withoutEffect) > 0 {
 		why := withoutEffect[0].NoEffect
-		list(&out, "No effect: "+why, slices.DeleteFunc(slices.Clone(withoutEffect), func(d Def) bool { return d.NoEffect != why }))
+		listNames(&out, "No effect: "+why, slices.DeleteFunc(slices.Clone(withoutEffect), func(d Def) bool { return d.NoEffect != why }))
 		withoutEffect = slices.DeleteFunc(withoutEffect, func(d Def) bool { return d.NoEffect == why })
 	}
 	_, err := out.WriteTo(w)
@@ -79,18 +79,22 @@ func (d *Def) doc(w *bytes.Buffer) {
 	}
 }
 
-// list writes one line per setting. A name that brokers and topics share appears once.
+// list writes one line per setting.
 func list(w *bytes.Buffer, head string, table []Def) {
 	fmt.Fprintf(w, "## %s\n\n", head)
-	last := ""
 	for _, d := range sorted(table) {
-		if d.Name == last {
-			continue
-		}
-		last = d.Name
 		fmt.Fprintf(w, "* `%s`: %s\n", d.Name, d.Doc)
 	}
 	w.WriteByte('\n')
+}
+
+// listNames writes only the names of the settings. A name that brokers and topics share appears once.
+func listNames(w *bytes.Buffer, head string, table []Def) {
+	var names []string
+	for _, d := range sorted(table) {
+		names = append(names, "`"+d.Name+"`")
+	}
+	fmt.Fprintf(w, "## %s\n\n%s\n\n", head, strings.Join(slices.Compact(names), ", "))
 }
 
 const docsHead = `# Broker settings
@@ -121,6 +125,7 @@ const restHead = `# Kafka's other settings
 
 The broker knows all settings of Kafka 4.4.0, so an existing server.properties and existing topic definitions load unchanged.
 It stores and describes the settings below, and rejects values that request an unsupported feature.
+For a setting that has no effect, ` + "`streambus config docs NAME`" + ` says what it does in Kafka.
 
 `
 
