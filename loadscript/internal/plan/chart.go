@@ -330,8 +330,10 @@ func (p *Plan) Topics() []Topic {
 // Topics lists the topics of the scenario once, in order of first use.
 func (s *Scenario) Topics() []Topic {
 	var topics []Topic
+	listed := map[string]bool{}
 	add := func(t Topic) {
-		if !slices.ContainsFunc(topics, func(o Topic) bool { return o.Name == t.Name }) {
+		if !listed[t.Name] {
+			listed[t.Name] = true
 			topics = append(topics, t)
 		}
 	}

@@ -125,15 +125,16 @@ func (c *thresholdChecker) topicLabel(t *Threshold, m Metric) {
 		c.add(t.Pos, "", fmt.Sprintf("%s is not measured per topic", t.Metric), `"produce.latency.p99{topic=orders} < 50ms"`)
 		return
 	}
+	if c.measuresTopic(m, t.Topic) {
+		return
+	}
 	var names []string
 	for _, topic := range c.s.Topics() {
-		if m.Reads && !slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Topic.Name == topic.Name }) ||
-			!m.Reads && !slices.ContainsFunc(c.s.Produce, func(p Produce) bool { return p.Topic.Name == topic.Name }) {
-			continue
+		if c.measuresTopic(m, topic.Name) {
+			names = append(names, topic.Name)
 		}
-		names = append(names, topic.Name)
 	}
-	if slices.Contains(names, t.Topic) || len(names) == 0 { // a missing flow is reported elsewhere
+	if len(names) == 0 { // a missing flow is reported elsewhere
 		return
 	}
 	what := "does not produce to"
@@ -143,6 +144,14 @@ func (c *thresholdChecker) topicLabel(t *Threshold, m Metric) {
 	c.report(Problem{Pos: t.Pos, Wrong: t.Topic, Among: names,
 		Message: fmt.Sprintf("scenario %q %s topic %q, only %s", c.s.Name, what, t.Topic, quoteList(names)),
 		Example: fmt.Sprintf("%q", strings.Replace(t.Expr, t.Topic, names[0], 1))})
+}
+
+// measuresTopic reports whether the scenario has a flow on the topic that counts in the metric.
+func (c *thresholdChecker) measuresTopic(m Metric, topic string) bool {
+	if m.Reads {
+		return slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Topic.Name == topic })
+	}
+	return slices.ContainsFunc(c.s.Produce, func(p Produce) bool { return p.Topic.Name == topic })
 }
 
 // windows validates the settings of a windowed threshold.
