@@ -26,9 +26,10 @@ func (p *Plan) DiskBytes(brokers int) int64 {
 		for _, i := range round {
 			s := &p.Scenarios[i]
 			length, _ := s.Length()
+			records, all := float64(s.Totals().Records), s.Due(s.Duration())
 			for j, f := range s.Produce {
 				replicas := cmp.Or(f.Topic.Replication, min(3, brokers))
-				bytes := float64(s.Totals().Records) * s.ShareOf(j) * f.Value.MeanSize()
+				bytes := records * s.shareOf(j, all) * f.Value.MeanSize()
 				stored[f.Topic.Name] += f.Topic.retained(bytes, length) * float64(replicas)
 				used[f.Topic.Name] = true
 			}

@@ -17,8 +17,8 @@ import (
 // OwnRate returns the combined rate of the flows that set their own, in records per second.
 func (s *Scenario) OwnRate() float64 {
 	sum := 0.0
-	for _, p := range s.Produce {
-		sum += p.Rate
+	for i := range s.Produce {
+		sum += s.Produce[i].Rate
 	}
 	return sum
 }
@@ -26,8 +26,8 @@ func (s *Scenario) OwnRate() float64 {
 // Sharing is the number of flows that share the rest of the stages' rate.
 func (s *Scenario) Sharing() int {
 	n := 0
-	for _, p := range s.Produce {
-		if p.Rate == 0 && !p.Follows() {
+	for i := range s.Produce {
+		if p := &s.Produce[i]; p.Rate == 0 && !p.Follows() {
 			n++
 		}
 	}
@@ -87,19 +87,26 @@ func (s *Scenario) FlowRecords(i int, t time.Duration) float64 {
 	if s.Produce[i].Follows() {
 		return s.stepRecords(i, t)
 	}
-	n := CumulativeRecords(s.FlowStages(i, s.Stages), t)
+	return CumulativeRecords(s.FlowStages(i, s.Stages), t) / s.stride(i)
+}
+
+// stride returns n if produce flow i sends every nth record of its FlowStages.
+func (s *Scenario) stride(i int) float64 {
 	if s.Interleaves(i) {
-		n /= float64(s.Sharing())
+		return float64(s.Sharing())
 	}
-	return n
+	return 1
 }
 
 // ShareOf returns the fraction of all records that produce flow i offers.
-func (s *Scenario) ShareOf(i int) float64 {
+func (s *Scenario) ShareOf(i int) float64 { return s.shareOf(i, s.Due(s.Duration())) }
+
+// shareOf is ShareOf for a loop over the flows, which computes the records that are due in all stages only once.
+func (s *Scenario) shareOf(i int, all float64) float64 {
 	if s.OwnRate() == 0 && !s.HasLifecycle() {
 		return s.SharedFraction(i)
 	}
-	if all := s.Due(s.Duration()); all > 0 {
+	if all > 0 {
 		return s.FlowRecords(i, s.Duration()) / all
 	}
 	return 1 / float64(len(s.Produce))

@@ -213,8 +213,9 @@ func summarizeAges(ages []float64) (summary []time.Duration) {
 func (s *Scenario) stepRecords(i int, t time.Duration) float64 {
 	st, sum := s.Produce[i].Step, 0.0
 	t = min(t, s.Duration())
+	stages, stride := s.FlowStages(i-st.Index, s.Stages), s.stride(i-st.Index)
 	for _, age := range st.Ages {
-		sum += s.FlowRecords(i-st.Index, t-age)
+		sum += CumulativeRecords(stages, t-age) / stride
 	}
 	return st.Visits * sum / float64(len(st.Ages))
 }

@@ -88,9 +88,9 @@ func (s Scenario) Bytes() int64 { return int64(float64(s.Records()) * s.MeanValu
 // MeanValueSize is the mean size in bytes of a record's value over all that the scenario offers; 0 without a produce
 // flow.
 func (s Scenario) MeanValueSize() float64 {
-	sum := 0.0
+	sum, all := 0.0, s.Due(s.Duration())
 	for i, p := range s.Produce {
-		sum += s.ShareOf(i) * p.Value.MeanSize()
+		sum += s.shareOf(i, all) * p.Value.MeanSize()
 	}
 	return sum
 }
