@@ -27,13 +27,14 @@ func summaryText(r *report.Results, files []string, width int, color bool) strin
 	t := &textWriter{paint: paint(color), width: width}
 	word := t.paint.verdict(r.Verdict.Pass, word(r)) + "  "
 	t.wrap(word, strings.TrimLeft(strings.TrimPrefix(r.Verdict.Meaning, "passed"), ": "))
+	stated := checksByLine(r)
 	for _, reason := range r.Verdict.Reasons {
 		t.wrap("    - ", reason)
-		t.details(r, reason)
+		t.details(reason, stated[reason])
 	}
 	for _, warning := range r.Verdict.Warnings {
 		t.wrap(t.paint.warn("warn")+"  ", warning)
-		t.details(r, warning)
+		t.details(warning, stated[warning])
 	}
 	for _, bottleneck := range r.Bottlenecks() {
 		t.wrap(t.paint.bold("why")+"   ", bottleneck)

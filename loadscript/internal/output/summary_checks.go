@@ -39,21 +39,28 @@ func verdictLine(r *report.Results, s *report.Scenario, c report.Check) string {
 	return ""
 }
 
-// details prints, below a line of the verdict, what its checks have to add. The scenarios then omit those checks.
-func (t *textWriter) details(r *report.Results, line string) {
-	said := line
+// checksByLine returns the checks of all scenarios by the line of the verdict that states them.
+func checksByLine(r *report.Results) map[string][]report.Check {
+	stated := map[string][]report.Check{}
 	for i := range r.Scenarios {
 		for _, c := range r.Scenarios[i].Checks() {
-			if verdictLine(r, &r.Scenarios[i], c) != line {
-				continue
-			}
-			if !strings.Contains(said, c.Detail) {
-				t.wrap("      ", c.Detail)
-				said += "\n" + c.Detail
-			}
-			for _, e := range c.Examples {
-				t.wrap("        - ", e)
-			}
+			line := verdictLine(r, &r.Scenarios[i], c)
+			stated[line] = append(stated[line], c)
+		}
+	}
+	return stated
+}
+
+// details prints, below a line of the verdict, what its checks have to add. The scenarios then omit those checks.
+func (t *textWriter) details(line string, checks []report.Check) {
+	said := line
+	for _, c := range checks {
+		if !strings.Contains(said, c.Detail) {
+			t.wrap("      ", c.Detail)
+			said += "\n" + c.Detail
+		}
+		for _, e := range c.Examples {
+			t.wrap("        - ", e)
 		}
 	}
 }
