@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/admin/internal/layout"
@@ -67,11 +68,7 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 	if err != nil {
 		return 0, err
 	}
-	r := &consumer{c: c, o: o, show: show, end: end, positions: map[int32]int64{}, lastData: time.Now(),
-		f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
-	if o.ToEnd {
-		r.f.end = end
-	}
+	r := c.newConsumer(o, end, show)
 	if o.ShareGroup != "" {
 		err := r.asShareMember(ctx, begin)
 		return r.n, err
@@ -80,11 +77,27 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 		err := r.asMember(ctx, begin)
 		return r.n, err
 	}
-	r.assign(begin)
-	for done := o.ToEnd && len(r.f.next) == 0; !done; {
-		done, err = r.handleError(ctx, r.f.run(ctx, r.take, r.idle))
-	}
+	err = r.run(ctx, begin)
 	return r.n, err
+}
+
+// offsetSpan is a range of offsets that includes both ends.
+type offsetSpan struct{ first, last int64 }
+
+// consumeSpans is like Consume with ToEnd, for a separate range of offsets in each partition.
+func (c *Client) consumeSpans(ctx context.Context, topic string, spans map[int32]offsetSpan, show func(*Record) error) error {
+	o := ConsumeOptions{Topic: topic, Partitions: slices.Sorted(maps.Keys(spans)), From: Position{Kind: AtStart}, ToEnd: true}
+	begin, end, err := c.offsetRange(ctx, o)
+	if err != nil {
+		return err
+	}
+	for p, span := range spans {
+		begin[p], end[p] = max(begin[p], span.first), min(end[p]-1, span.last)+1
+	}
+	r := c.newConsumer(o, end, show)
+	// Most spans are short, and a fetch cannot say where to stop.
+	r.f.maxPartitionBytes = max(partitionBytes/int32(len(spans)), minPartitionBytes)
+	return r.run(ctx, begin)
 }
 
 // boundByTime adds the times of a range to the filter.
@@ -125,6 +138,24 @@ type consumer struct {
 	n           int64           // records delivered
 	lastData    time.Time       // time of the last fetched data
 	callbackErr error           // error from show or Idle
+}
+
+func (c *Client) newConsumer(o ConsumeOptions, end map[int32]int64, show func(*Record) error) *consumer {
+	r := &consumer{c: c, o: o, show: show, end: end, positions: map[int32]int64{}, lastData: time.Now(),
+		f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
+	if o.ToEnd {
+		r.f.end = end
+	}
+	return r
+}
+
+// run consumes from the given offsets, without a group.
+func (r *consumer) run(ctx context.Context, begin map[int32]int64) (err error) {
+	r.assign(begin)
+	for done := r.o.ToEnd && len(r.f.next) == 0; !done; {
+		done, err = r.handleError(ctx, r.f.run(ctx, r.take, r.idle))
+	}
+	return err
 }
 
 // assign adds partitions at the given offsets. With ToEnd it skips those that are already at their end.

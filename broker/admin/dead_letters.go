@@ -40,10 +40,6 @@ type jobID struct {
 	offset    int64
 }
 
-func (a jobID) compare(b jobID) int {
-	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
-}
-
 // jobIdentity is equal for the letters of the same job. The offset is not enough, because a recreated topic or a
 // truncated log reuses it for another job.
 type jobIdentity struct {
@@ -68,6 +64,9 @@ func (l *deadLetter) identity() jobIdentity {
 }
 
 func (l *deadLetter) fail(reason string) { l.Status = "failed: " + reason }
+
+// lacksJob reports whether the original record has yet to be read.
+func (l *deadLetter) lacksJob() bool { return l.job == nil && l.Status == "" }
 
 // parseDeadLetter reports whether a record is a dead letter, and of which group. The broker's headers are the last ones,
 // each once. Any before them belong to the job, which may itself be a letter.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ const (
 	fetchWait      = 500 * time.Millisecond // maximum long-poll time
 	fetchBytes     = 32 << 20               // per response
 	partitionBytes = 4 << 20                // per partition; a larger batch is still returned whole
+
+	minPartitionBytes = 64 << 10 // for short ranges of many partitions
 )
 
 // fetcher fetches partitions of one topic from given offsets, with one goroutine per leader.
@@ -34,6 +37,8 @@ type fetcher struct {
 	committed bool
 	next      map[int32]int64 // next offset to fetch, by partition
 	end       map[int32]int64 // offset to stop at, by partition; nil means no limit
+
+	maxPartitionBytes int32 // 0 means partitionBytes
 }
 
 // errRecreated reports that the records to be read belonged to a deleted topic of the same name.
@@ -133,7 +138,8 @@ func (f *fetcher) fetchLoop(ctx context.Context, leader int32, next map[int32]in
 			return false
 		}
 	}
-	o := kafka.FetchOptions{Wait: fetchWait, Bytes: fetchBytes, PartitionBytes: partitionBytes, ReadCommitted: f.committed}
+	o := kafka.FetchOptions{Wait: fetchWait, Bytes: fetchBytes, PartitionBytes: cmp.Or(f.maxPartitionBytes, partitionBytes),
+		ReadCommitted: f.committed}
 	for len(next) > 0 {
 		var cursors []kafka.Cursor
 		for _, index := range slices.Sorted(maps.Keys(next)) {

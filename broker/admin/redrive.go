@@ -135,6 +135,8 @@ type redriver struct {
 	bytes int // of chunk
 	first map[jobIdentity]*deadLetter
 
+	jobsRead, bytesRead int64 // of original records; their mean size bounds the next read
+
 	rows             []Redriven
 	redriven, failed int
 	firstFailure     Redriven
@@ -264,21 +266,21 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), deadline) // an abandoned job would get no receipt
 		defer cancel()
 	}
-	byPartition := map[jobID][]*deadLetter{}
+	byTopic := map[string][]*deadLetter{}
 	for _, l := range letters {
-		switch at := (jobID{topic: l.Topic, partition: l.Partition}); {
+		switch {
 		case r.receipts.has(l.letter):
 			l.Status, l.duplicates = statusTaken, nil
 		case l.Status != "" || l.duplicates != nil:
 		case r.o.DryRun:
 			l.Status = StatusPending
 		default:
-			byPartition[at] = append(byPartition[at], l)
+			byTopic[l.Topic] = append(byTopic[l.Topic], l)
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(byPartition), jobID.compare) {
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
 		if err == nil {
-			err = r.produce(ctx, byPartition[at])
+			err = r.produce(ctx, byTopic[topic])
 		}
 	}
 	var done []*Record
@@ -331,15 +333,41 @@ func (r *redriver) report(letters []*deadLetter) {
 	}
 }
 
-// produce produces the jobs of one partition in order. A job that the topic refuses fails alone.
+func tooLarge(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+}
+
+// refused reports whether a topic has rejected a record for its content.
+func refused(err error) bool { return tooLarge(err) || errors.Is(err, kerr.InvalidRecord) }
+
+// produce produces the jobs of one topic, in order within each partition. A job that the topic refuses fails alone.
 func (r *redriver) produce(ctx context.Context, letters []*deadLetter) error {
-	tooLarge := func(err error) bool {
-		return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+	rest, err := r.send(ctx, letters, "none")
+	if !refused(err) {
+		return err
 	}
-	refused := func(err error) bool { return tooLarge(err) || errors.Is(err, kerr.InvalidRecord) }
+	byPartition := lettersByPartition(rest)
+	for _, partition := range slices.Sorted(maps.Keys(byPartition)) {
+		if err := r.producePartition(ctx, byPartition[partition]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lettersByPartition groups letters by the partitions of their jobs, and keeps their order.
+func lettersByPartition(letters []*deadLetter) map[int32][]*deadLetter {
+	all := map[int32][]*deadLetter{}
+	for _, l := range letters {
+		all[l.Partition] = append(all[l.Partition], l)
+	}
+	return all
+}
+
+// producePartition produces the jobs of one partition in order, and fails those that the topic refuses.
+func (r *redriver) producePartition(ctx context.Context, letters []*deadLetter) (err error) {
 	for len(letters) > 0 {
-		n, err := r.send(ctx, letters, "none")
-		letters = letters[n:]
+		letters, err = r.send(ctx, letters, "none")
 		if !refused(err) {
 			return err
 		}
@@ -358,88 +386,117 @@ func (r *redriver) produce(ctx context.Context, letters []*deadLetter) error {
 	return nil
 }
 
-// send produces jobs of one partition, and returns how many were acknowledged.
-func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression string) (n int, err error) {
-	topic, partition := letters[0].Topic, letters[0].Partition
+// send produces jobs of one topic, and returns the letters whose jobs were not acknowledged.
+func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression string) (rest []*deadLetter, err error) {
+	topic := letters[0].Topic
 	key, what := [2]string{topic, compression}, "produce to "+topic
 	s := r.senders[key]
 	if s == nil {
 		call, done := r.c.withTimeout(ctx)
 		defer done()
 		if _, err := r.c.lookupTopics(call, []string{topic}); err != nil { // a sender would create it
-			return 0, err
+			return letters, err
 		}
 		if s, err = r.c.sender(ProduceOptions{Topic: topic, Compression: compression}); err != nil {
-			return 0, err
+			return letters, err
 		}
 		r.senders[key], err = s, s.begin(ctx)
 	}
 	jobs := make(chan *Record, len(letters))
 	for _, l := range letters {
-		jobs <- &Record{Partition: partition, Key: l.job.Key, Value: l.job.Value, Headers: l.job.Headers}
+		jobs <- &Record{Partition: l.Partition, Key: l.job.Key, Value: l.job.Value, Headers: l.job.Headers}
 	}
 	close(jobs)
 	clear(s.by)
 	if err == nil {
 		err = s.run(ctx, jobs)
 	}
-	if acknowledged := s.by[partition]; acknowledged != nil {
-		n = int(acknowledged.Records)
+	// The other partitions finish on this sender, because a new one would duplicate a batch whose outcome is unknown.
+	for refused(err) && s.drop(refused) {
+		err = cmp.Or(s.drain(ctx), err)
 	}
-	for _, l := range letters[:n] {
-		l.Status = StatusRedriven
+	counted := map[int32]int64{}
+	for _, l := range letters {
+		counted[l.Partition]++
+		if acknowledged := s.by[l.Partition]; acknowledged != nil && counted[l.Partition] <= acknowledged.Records {
+			l.Status = StatusRedriven
+		} else {
+			rest = append(rest, l)
+		}
 	}
-	if err != nil { // it still holds the refused records
+	if err != nil { // it may still hold records, and its sequence numbers are uncertain
 		s.client.Close()
 		delete(r.senders, key)
-		return n, r.c.explain(what, err)
+		return rest, r.c.explain(what, err)
 	}
-	return n, nil
+	return nil, nil
 }
 
 // readJobs reads the original records of the first letters that have no copy, up to about redriveBytes. It returns how
 // many letters are complete, which is at least one.
 func (r *redriver) readJobs(ctx context.Context, letters []*deadLetter) (complete int, err error) {
-	missing := func(l *deadLetter) bool { return l.job == nil && l.Status == "" }
 	room := redriveBytes
 	for i, l := range letters {
-		if missing(l) && room <= 0 {
-			return i, nil
-		}
-		if !missing(l) {
-			continue
-		}
-		wanted := slices.DeleteFunc(slices.Clone(letters[i:]), func(x *deadLetter) bool {
-			return !missing(x) || x.Topic != l.Topic || x.Partition != l.Partition || x.Offset < l.Offset
-		})
-		slices.SortStableFunc(wanted, func(a, b *deadLetter) int { return cmp.Compare(a.Offset, b.Offset) })
-		if err := r.readFrom(ctx, wanted, &room); err != nil {
-			return 0, err
+		for l.lacksJob() {
+			if room <= 0 && i > 0 {
+				return i, nil
+			}
+			if err := r.readFrom(ctx, l.Topic, r.nextJobs(letters[i:], room), &room); err != nil {
+				return 0, err
+			}
 		}
 	}
 	return len(letters), nil
 }
 
-// readFrom reads the first of the ascending jobs of one partition, and those that follow closely while there is room.
-func (r *redriver) readFrom(ctx context.Context, wanted []*deadLetter, room *int) error {
-	const (
-		near = 10_000 // offsets that are cheaper to read than to skip
-		gone = "the letter has no copy of its job, and the original record was deleted"
-	)
-	first := wanted[0]
-	_, err := r.c.Consume(ctx, ConsumeOptions{Topic: first.Topic, Partitions: []int32{first.Partition},
-		From: Position{Kind: AtOffset, Offset: first.Offset}, ToEnd: true}, func(rec *Record) error {
-		for ; len(wanted) > 0 && wanted[0].Offset <= rec.Offset; wanted = wanted[1:] {
-			if l := wanted[0]; l.Offset < rec.Offset {
+// nextJobs selects the letters for one read, by partition and in the order of their offsets. It considers as many
+// letters of the first one's topic as are likely to fit into room.
+func (r *redriver) nextJobs(letters []*deadLetter, room int) map[int32][]*deadLetter {
+	const near = 10_000 // offsets that are cheaper to read than to skip
+	limit := 1
+	if r.jobsRead > 0 {
+		limit = max(1, room/int(r.bytesRead/r.jobsRead))
+	}
+	var selected []*deadLetter
+	for _, l := range letters {
+		if l.lacksJob() && l.Topic == letters[0].Topic && len(selected) < limit {
+			selected = append(selected, l)
+		}
+	}
+	wanted := lettersByPartition(selected)
+	for partition, run := range wanted {
+		slices.SortStableFunc(run, func(a, b *deadLetter) int { return cmp.Compare(a.Offset, b.Offset) })
+		n := 1
+		for n < len(run) && run[n].Offset-run[n-1].Offset <= near {
+			n++
+		}
+		wanted[partition] = run[:n]
+	}
+	return wanted
+}
+
+// readFrom reads the jobs from nextJobs while there is room. It completes or fails at least one letter.
+func (r *redriver) readFrom(ctx context.Context, topic string, wanted map[int32][]*deadLetter, room *int) error {
+	const gone = "the letter has no copy of its job, and the original record was deleted"
+	spans := map[int32]offsetSpan{}
+	for partition, run := range wanted {
+		spans[partition] = offsetSpan{run[0].Offset, run[len(run)-1].Offset}
+	}
+	err := r.c.consumeSpans(ctx, topic, spans, func(rec *Record) error {
+		run := wanted[rec.Partition]
+		for ; len(run) > 0 && run[0].Offset <= rec.Offset; run = run[1:] {
+			if l := run[0]; l.Offset < rec.Offset {
 				l.fail(gone)
 			} else if rec.Timestamp.After(l.letter.Timestamp.Add(maxClockSkew)) {
 				l.fail("the letter has no copy of its job, and the record at that offset is newer than the letter; was the topic recreated?")
 			} else {
 				l.job = cloneContent(rec) // rec keeps its whole batch in memory
 				*room -= sizeOf(rec)
+				r.jobsRead, r.bytesRead = r.jobsRead+1, r.bytesRead+int64(sizeOf(rec))
 			}
 		}
-		if len(wanted) == 0 || wanted[0].Offset-rec.Offset > near || *room <= 0 {
+		wanted[rec.Partition] = run
+		if *room <= 0 {
 			return errDone
 		}
 		return nil
@@ -447,10 +504,13 @@ func (r *redriver) readFrom(ctx context.Context, wanted []*deadLetter, room *int
 	if errors.Is(err, errDone) {
 		return nil
 	}
-	if err = cmp.Or(err, ctx.Err()); err == nil {
-		for _, l := range wanted {
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	for _, run := range wanted {
+		for _, l := range run {
 			l.fail(gone)
 		}
 	}
-	return err
+	return nil
 }

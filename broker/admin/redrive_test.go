@@ -4,8 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // letterOf returns the dead letter that a broker writes for a job at offset 0 of a partition.
@@ -107,5 +113,94 @@ func TestRedriveStatuses(t *testing.T) {
 		if got := r.rows[i].Status; !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: the status is %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+// interleavedLetters starts a cluster whose topic jobs has a number of jobs in each partition. The topic dlq has their
+// letters without copies, and consecutive letters are for different partitions.
+func interleavedLetters(t *testing.T, partitions, jobs int) (*kfake.Cluster, *Client) {
+	t.Helper()
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(int32(partitions), "jobs"), kfake.SeedTopics(1, "dlq"))
+	t.Cleanup(cluster.Close)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	var records []*Record
+	for offset := range jobs {
+		for p := range partitions {
+			letter := letterOf("jobs", p, Record{Topic: "dlq"})
+			letter.Headers[slices.Index(deadLetterFields, "offset")].Value = fmt.Append(nil, offset)
+			records = append(records, &Record{Topic: "jobs", Partition: int32(p), Value: fmt.Append(nil, p, offset)}, letter)
+		}
+	}
+	if err := producer.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	return cluster, connect(t, Options{Brokers: cluster.ListenAddrs(), Timeout: time.Minute})
+}
+
+// redriveJobs redrives the letters of interleavedLetters, and requires each partition to get its jobs once, in order.
+func redriveJobs(t *testing.T, c *Client, partitions, jobs int) {
+	t.Helper()
+	if _, err := c.Redrive(t.Context(), RedriveOptions{Group: "workers", DeadLetterTopic: "dlq", Topic: "jobs"}); err != nil {
+		t.Fatal(err)
+	}
+	n, err := c.Consume(t.Context(), ConsumeOptions{Topic: "jobs", ToEnd: true}, func(rec *Record) error {
+		if want := fmt.Sprint(rec.Partition, rec.Offset%int64(jobs)); string(rec.Value) != want {
+			return fmt.Errorf("offset %d of partition %d is %q, want %q", rec.Offset, rec.Partition, rec.Value, want)
+		}
+		return nil
+	})
+	if want := int64(2 * partitions * jobs); err != nil || n != want {
+		t.Fatalf("got %d records, %v; want %d", n, err, want)
+	}
+}
+
+// The partitions of a topic share the requests that read and produce their jobs.
+func TestRedriveOfManyPartitions(t *testing.T) {
+	t.Parallel()
+	const partitions, jobs = 200, 10
+	cluster, c := interleavedLetters(t, partitions, jobs)
+	var requests atomic.Int64
+	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+		requests.Add(1)
+		return nil, nil, false
+	})
+	redriveJobs(t, c, partitions, jobs)
+	if n := requests.Load(); n == 0 || n >= partitions {
+		t.Errorf("the redrive took %d requests", n)
+	}
+}
+
+// If one partition refuses its batch while the outcome of another's is unknown, that one is not produced twice.
+func TestRedriveRefusedBesideTimeout(t *testing.T) {
+	t.Parallel()
+	cluster, c := interleavedLetters(t, 2, 3)
+	other := connect(t, Options{Brokers: cluster.ListenAddrs(), Timeout: time.Minute})
+	var answered atomic.Bool
+	cluster.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		r := req.(*kmsg.ProduceRequest)
+		if len(r.Topics[0].Partitions) < 2 || answered.Swap(true) {
+			return nil, nil, false
+		}
+		resp := r.ResponseKind().(*kmsg.ProduceResponse)
+		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: r.Topics[0].Topic, TopicID: r.Topics[0].TopicID,
+			Partitions: []kmsg.ProduceResponseTopicPartition{
+				{Partition: 0, ErrorCode: kerr.InvalidRecord.Code}, {Partition: 1, ErrorCode: kerr.RequestTimedOut.Code}}}}
+		appended := kmsg.NewPtrProduceRequest()
+		appended.Topics = []kmsg.ProduceRequestTopic{r.Topics[0]}
+		appended.Topics[0].Partitions = r.Topics[0].Partitions[1:]
+		cluster.SleepControl(func() {
+			if _, err := other.kgo.Request(t.Context(), appended); err != nil {
+				t.Error(err)
+			}
+		})
+		return resp, nil, true
+	})
+	redriveJobs(t, c, 2, 3)
+	if !answered.Load() {
+		t.Error("no request had both partitions")
 	}
 }

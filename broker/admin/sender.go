@@ -181,6 +181,32 @@ func (s *sender) run(ctx context.Context, records <-chan *Record) error {
 	return nil
 }
 
+// drop discards the queued records of the partitions whose last error matches, and reports whether there were any.
+func (s *sender) drop(matches func(error) bool) (dropped bool) {
+	for i := range s.queues {
+		l := &s.queues[i]
+		if !matches(l.err) {
+			continue
+		}
+		for _, rec := range l.records {
+			s.bytes -= sizeOf(rec)
+		}
+		s.waiting -= len(l.records)
+		*l, dropped = partitionQueue{leader: l.leader, next: l.next}, true
+	}
+	return dropped
+}
+
+// drain sends the queued records until all are acknowledged.
+func (s *sender) drain(ctx context.Context) error {
+	for s.waiting > 0 {
+		if err := s.round(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // take returns the next record. It returns nil instead of blocking if records are queued, and !ok at the end of the
 // input.
 func (s *sender) take(ctx context.Context, records <-chan *Record) (rec *Record, ok bool, err error) {
