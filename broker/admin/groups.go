@@ -220,46 +220,36 @@ func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Po
 			return nil, fmt.Errorf("group %s has no committed offsets; specify the topics with --topic", group)
 		}
 	}
+	starts, err := c.resolveScope(ctx, scope, Position{Kind: AtStart})
+	if err != nil {
+		return nil, err
+	}
+	ends, err := c.resolveScope(ctx, scope, Position{Kind: AtEnd})
+	if err != nil {
+		return nil, err
+	}
+	targets, err := c.resolveScope(ctx, scope, to)
+	if err != nil {
+		return nil, err
+	}
+
 	rows := []OffsetReset{}
 	for _, topic := range slices.Sorted(maps.Keys(scope)) {
-		one, err := c.planTopic(ctx, group, topic, scope[topic], fetched, to)
-		if err != nil {
-			return nil, err
-		}
-		rows = append(rows, one...)
-	}
-	return rows, nil
-}
-
-func (c *Client) planTopic(ctx context.Context, group, topic string, partitions []int32, fetched kadm.OffsetResponses,
-	to Position) ([]OffsetReset, error) {
-	starts, err := c.resolve(ctx, topic, partitions, Position{Kind: AtStart})
-	if err != nil {
-		return nil, err
-	}
-	ends, err := c.resolve(ctx, topic, partitions, Position{Kind: AtEnd})
-	if err != nil {
-		return nil, err
-	}
-	targets, err := c.resolve(ctx, topic, partitions, to)
-	if err != nil {
-		return nil, err
-	}
-	var rows []OffsetReset
-	for _, p := range slices.Sorted(maps.Keys(starts)) {
-		m := OffsetReset{Group: group, Topic: topic, Partition: p, From: -1, To: targets[p]}
-		if o, ok := fetched.Lookup(topic, p); ok {
-			if o.Err != nil {
-				return nil, c.explain(fmt.Sprintf("offset of group %s for %s-%d", group, topic, p), o.Err)
+		for _, p := range slices.Sorted(maps.Keys(starts[topic])) {
+			m, end := OffsetReset{Group: group, Topic: topic, Partition: p, From: -1, To: targets[topic][p]}, ends[topic][p]
+			if o, ok := fetched.Lookup(topic, p); ok {
+				if o.Err != nil {
+					return nil, c.explain(fmt.Sprintf("offset of group %s for %s-%d", group, topic, p), o.Err)
+				}
+				m.From = o.At
 			}
-			m.From = o.At
+			if to.Shift {
+				m.To = to.Offset + committedOrEnd(m.From, end)
+			}
+			m.To = min(max(m.To, starts[topic][p]), end)
+			m.Lag = lag.Position{Committed: m.To, End: end}.Offsets()
+			rows = append(rows, m)
 		}
-		if to.Shift {
-			m.To = to.Offset + committedOrEnd(m.From, ends[p])
-		}
-		m.To = min(max(m.To, starts[p]), ends[p])
-		m.Lag = lag.Position{Committed: m.To, End: ends[p]}.Offsets()
-		rows = append(rows, m)
 	}
 	return rows, nil
 }

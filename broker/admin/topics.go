@@ -235,47 +235,85 @@ func (c *Client) AddPartitions(ctx context.Context, total int, dryRun bool, topi
 
 // resolve returns the offset of a position in each partition. No partitions means all.
 func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, to Position) (map[int32]int64, error) {
-	known, err := c.lookupTopics(ctx, []string{topic})
+	all, err := c.resolveScope(ctx, Scope{topic: partitions}, to)
+	return all[topic], err
+}
+
+// resolveScope is resolve for several topics, which share their requests. The scope must not be empty.
+func (c *Client) resolveScope(ctx context.Context, scope Scope, to Position) (map[string]map[int32]int64, error) {
+	scope, err := c.expandScope(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
-	var have []int32
-	for _, t := range known {
-		have = slices.Sorted(maps.Keys(t.Partitions))
-	}
-	for _, p := range partitions {
-		if !slices.Contains(have, p) {
-			return nil, fmt.Errorf("topic %s has no partition %[3]d; it has %[2]d partitions", topic, len(have), p)
+	topics := slices.Sorted(maps.Keys(scope))
+	var toList []string // the topics in which the position is not an offset
+	listAt := to
+	for _, topic := range topics {
+		at, err := c.Interpret(ctx, topic, to)
+		if err != nil {
+			return nil, err
+		}
+		if at.Kind != AtOffset {
+			toList, listAt = append(toList, topic), at
 		}
 	}
-	if len(partitions) == 0 {
-		partitions = have
+	listed, err := c.listOffsets(ctx, toList, listAt)
+
+	all := make(map[string]map[int32]int64, len(scope))
+	for _, topic := range topics {
+		_, isListed := slices.BinarySearch(toList, topic)
+		all[topic] = make(map[int32]int64, len(scope[topic]))
+		for _, p := range scope[topic] {
+			switch o, ok := listed.Lookup(topic, p); {
+			case !isListed:
+				all[topic][p] = to.Offset
+			case ok && o.Err == nil:
+				all[topic][p] = o.Offset
+			default: // a failure in a partition that is not selected does not matter
+				return nil, c.explain(fmt.Sprintf("list offsets of %s-%d", topic, p), cmp.Or[error](o.Err, err, kerr.UnknownTopicOrPartition))
+			}
+		}
 	}
-	if to, err = c.Interpret(ctx, topic, to); err != nil {
+	return all, nil
+}
+
+// expandScope returns a scope that names all its partitions. It fails if one of them does not exist.
+func (c *Client) expandScope(ctx context.Context, scope Scope) (Scope, error) {
+	topics := slices.Sorted(maps.Keys(scope))
+	known, err := c.lookupTopics(ctx, topics)
+	if err != nil {
 		return nil, err
 	}
-	var listed kadm.ListedOffsets
-	switch to.Kind {
-	case AtStart:
-		listed, err = c.kadm.ListStartOffsets(ctx, topic)
-	case AtEnd:
-		listed, err = c.kadm.ListEndOffsets(ctx, topic)
-	case atStable:
-		listed, err = c.kadm.ListCommittedOffsets(ctx, topic)
-	case AtTime: // negative timestamps have other meanings in ListOffsets
-		listed, err = c.kadm.ListOffsetsAfterMilli(ctx, max(to.Time.UnixMilli(), 0), topic)
+	have := make(map[string]kadm.PartitionDetails, len(known))
+	for _, t := range known {
+		have[t.Topic] = t.Partitions
 	}
-	out := make(map[int32]int64, len(partitions))
-	for _, p := range partitions {
-		out[p] = to.Offset
-		if to.Kind == AtOffset {
-			continue
+	expanded := maps.Clone(scope)
+	for _, topic := range topics {
+		for _, p := range scope[topic] {
+			if _, ok := have[topic][p]; !ok {
+				return nil, fmt.Errorf("topic %s has no partition %[3]d; it has %[2]d partitions", topic, len(have[topic]), p)
+			}
 		}
-		o, ok := listed.Lookup(topic, p)
-		if !ok || o.Err != nil { // a failure in a partition that is not selected does not matter
-			return nil, c.explain(fmt.Sprintf("list offsets of %s-%d", topic, p), cmp.Or[error](o.Err, err, kerr.UnknownTopicOrPartition))
+		if len(scope[topic]) == 0 {
+			expanded[topic] = slices.Sorted(maps.Keys(have[topic]))
 		}
-		out[p] = o.Offset
 	}
-	return out, nil
+	return expanded, nil
+}
+
+// listOffsets asks the leaders of topics for a position that is not an offset.
+func (c *Client) listOffsets(ctx context.Context, topics []string, at Position) (kadm.ListedOffsets, error) {
+	switch {
+	case len(topics) == 0: // an empty list would select all topics
+		return nil, nil
+	case at.Kind == AtStart:
+		return c.kadm.ListStartOffsets(ctx, topics...)
+	case at.Kind == AtEnd:
+		return c.kadm.ListEndOffsets(ctx, topics...)
+	case at.Kind == atStable:
+		return c.kadm.ListCommittedOffsets(ctx, topics...)
+	}
+	// Negative timestamps have other meanings in ListOffsets.
+	return c.kadm.ListOffsetsAfterMilli(ctx, max(at.Time.UnixMilli(), 0), topics...)
 }

@@ -70,13 +70,17 @@ func (r ResetOffsets) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 	token := resetToken{g.Type, map[string]string{}, map[string]map[int32][2]int64{}}
 	for _, m := range rows {
 		if token.Moves[m.Topic] == nil {
-			t, err := topicNamed(ctx, a, m.Topic)
-			if err != nil {
-				return Plan{}, err
-			}
-			token.TopicIDs[m.Topic], token.Moves[m.Topic] = t.ID, map[int32][2]int64{}
+			token.Moves[m.Topic] = map[int32][2]int64{}
 		}
 		token.Moves[m.Topic][m.Partition] = [2]int64{m.From, m.To}
+	}
+	topics := lookupTopics(ctx, a, slices.Collect(maps.Keys(token.Moves)))
+	for name := range token.Moves {
+		t, err := topics.named(ctx, name)
+		if err != nil {
+			return Plan{}, err
+		}
+		token.TopicIDs[name] = t.ID
 	}
 	text, err := json.Marshal(token)
 	plan := Plan{did(rows, "reset %s", r.describe(rows, g)), string(text)}
@@ -114,12 +118,12 @@ func (r ResetOffsets) Apply(ctx context.Context, a *admin.Client, token string) 
 		return Report{}, checkEmpty(r.Group, g)
 	}
 
-	scope := admin.Scope{}
+	scope, topics := admin.Scope{}, lookupTopics(ctx, a, slices.Collect(maps.Keys(planned.Moves)))
 	for topic, moves := range planned.Moves {
 		if len(moves) == 0 {
 			return Report{}, errToken
 		}
-		if err := checkTopicID(ctx, a, topic, planned.TopicIDs[topic]); err != nil {
+		if err := topics.checkID(ctx, topic, planned.TopicIDs[topic]); err != nil {
 			return Report{}, err
 		}
 		scope[topic] = slices.Collect(maps.Keys(moves))

@@ -65,16 +65,22 @@ func (d DeleteTopics) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 	var rows []doomedTopic
 	var names, ids []string
 	var records int64
+	topics := lookupTopics(ctx, a, Names(d.Names...))
+	counts := topics.countRecords(ctx)
 	for _, name := range Names(d.Names...) {
 		row := doomedTopic{name, -1, -1}
-		switch t, err := topicNamed(ctx, a, name); {
+		switch t, err := topics.named(ctx, name); {
 		case admin.IsUnknownTopic(err) && d.IfExists:
 			continue
 		case admin.IsDenied(err): // a user who may delete on the cluster need not see the topic
 		case err != nil:
 			return Plan{}, err
 		default:
-			row.Partitions, row.Records, ids = t.Partitions, countRecords(ctx, a, t), append(ids, t.ID)
+			n, counted := counts[name]
+			if !counted {
+				n = countRecords(ctx, a, t)
+			}
+			row.Partitions, row.Records, ids = t.Partitions, n, append(ids, t.ID)
 		}
 		rows, names = append(rows, row), append(names, name)
 		if records >= 0 && row.Records >= 0 {
@@ -129,29 +135,84 @@ func topicNamed(ctx context.Context, a *admin.Client, name string) (admin.TopicH
 	return found[0], nil
 }
 
+// topicLookup holds the result of one request for many topics.
+type topicLookup struct {
+	a     *admin.Client
+	found map[string]admin.TopicHealth
+}
+
+func lookupTopics(ctx context.Context, a *admin.Client, names []string) topicLookup {
+	l := topicLookup{a, map[string]admin.TopicHealth{}}
+	if len(names) > 1 {
+		found, _ := a.TopicsHealth(ctx, names...) // named reports each topic's own error
+		for _, t := range found {
+			l.found[t.Topic.Topic] = t
+		}
+	}
+	return l
+}
+
+// named is like topicNamed, but sends a request only for a topic that the lookup did not find.
+func (l topicLookup) named(ctx context.Context, name string) (admin.TopicHealth, error) {
+	if t, ok := l.found[name]; ok {
+		return t, nil
+	}
+	return topicNamed(ctx, l.a, name)
+}
+
 // checkTopicID requires a topic to be the one of a preview.
 func checkTopicID(ctx context.Context, a *admin.Client, name, id string) error {
-	t, err := topicNamed(ctx, a, name)
+	return topicLookup{a: a}.checkID(ctx, name, id)
+}
+
+// checkID is checkTopicID for a topic of the lookup.
+func (l topicLookup) checkID(ctx context.Context, name, id string) error {
+	t, err := l.named(ctx, name)
 	if err == nil && t.ID != id {
 		return fmt.Errorf("%w: topic %s was deleted and created again", ErrStale, name)
 	}
 	return err
 }
 
+// countRecords returns the number of offsets in each topic that has leaders. It returns none if any is unknown.
+func (l topicLookup) countRecords(ctx context.Context) map[string]int64 {
+	var online []string
+	for name, t := range l.found {
+		if t.Offline == 0 {
+			online = append(online, name)
+		}
+	}
+	if len(online) == 0 { // an empty list would select all topics
+		return nil
+	}
+	counts, _ := countOffsets(ctx, l.a, online...)
+	return counts
+}
+
 // countRecords returns the number of offsets in a topic, or -1. A broken topic must remain deletable.
-func countRecords(ctx context.Context, a *admin.Client, t admin.TopicHealth) (n int64) {
+func countRecords(ctx context.Context, a *admin.Client, t admin.TopicHealth) int64 {
 	if t.Offline > 0 {
 		return -1
 	}
-	partitions, err := a.Partitions(ctx, t.Topic.Topic)
-	for _, p := range partitions {
-		if p.Start < 0 || p.End < 0 {
-			return -1
-		}
-		n += p.End - p.Start
-	}
-	if err != nil {
+	counts, ok := countOffsets(ctx, a, t.Topic.Topic)
+	if !ok {
 		return -1
 	}
-	return n
+	return counts[t.Topic.Topic]
+}
+
+// countOffsets returns the number of offsets in each topic, unless a partition does not report its own.
+func countOffsets(ctx context.Context, a *admin.Client, topics ...string) (counts map[string]int64, ok bool) {
+	partitions, err := a.Partitions(ctx, topics...)
+	if err != nil {
+		return nil, false
+	}
+	counts = map[string]int64{}
+	for _, p := range partitions {
+		if p.Start < 0 || p.End < 0 {
+			return nil, false
+		}
+		counts[p.Topic] += p.End - p.Start
+	}
+	return counts, true
 }
