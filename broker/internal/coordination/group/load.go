@@ -44,10 +44,13 @@ type loader struct {
 	// The latest value of each share partition, by its encoded key; nil for a tombstone. A busy queue fills the log
 	// with these records, so only the latest are decoded.
 	shareStates map[string]*[]byte
+	// Consecutive offset tombstones of one group are applied together, because each removal may scan the group's offsets.
+	tombstoneGroup string
+	tombstones     []TopicPartition
 }
 
 func (o *Offsets) loader() *loader {
-	return &loader{o.writer.log, &o.cache, o.loaded, map[string]*[]byte{}}
+	return &loader{log: o.writer.log, cache: &o.cache, loaded: o.loaded, shareStates: map[string]*[]byte{}}
 }
 
 // replay applies the partition's log. Errors: the log's, record.ErrRecord.
@@ -55,6 +58,7 @@ func (l *loader) replay() error {
 	if err := l.log.Replay(l.load); err != nil {
 		return err
 	}
+	l.applyTombstones()
 	for key, value := range l.shareStates {
 		k, _, _ := record.DecodeKey([]byte(key)) // record has validated it
 		if err := l.group(k, *value, time.Time{}); err != nil {
@@ -68,6 +72,7 @@ func (l *loader) replay() error {
 func (l *loader) load(b batch.Batch) error {
 	if b.Control() {
 		if kind, _, ok := b.ControlType(); ok && (kind == batch.Commit || kind == batch.Abort) {
+			l.applyTombstones()
 			l.cache.completeTxn(b.ProducerID(), kind == batch.Commit)
 		}
 		return nil
@@ -101,8 +106,11 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 		return l.group(k, r.Value, time.UnixMilli(b.MaxTimestamp()))
 	}
 	tp := TopicPartition{k.Name, k.Partition}
+	if r.Value != nil || k.Group != l.tombstoneGroup {
+		l.applyTombstones()
+	}
 	if r.Value == nil {
-		l.cache.remove(k.Group, tp)
+		l.tombstoneGroup, l.tombstones = k.Group, append(l.tombstones, tp)
 		return nil
 	}
 	var v record.OffsetValue
@@ -121,6 +129,14 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 	}
 	l.cache.put(k.Group, s)
 	return nil
+}
+
+// applyTombstones removes the offsets of the collected tombstones. It must precede any other change to the cache.
+func (l *loader) applyTombstones() {
+	if len(l.tombstones) > 0 {
+		l.cache.remove(l.tombstoneGroup, l.tombstones...)
+		l.tombstones = l.tombstones[:0]
+	}
 }
 
 // group applies a group metadata record.

@@ -134,8 +134,11 @@ func (a *offsetCache) unindex(group string, g *groupOffsets, removed iter.Seq[To
 	for tp := range removed {
 		unused[tp.Topic] = true
 	}
-	for _, tp := range g.all() {
+	for tp := range g.unsorted {
 		delete(unused, tp.Topic)
+		if len(unused) == 0 {
+			return
+		}
 	}
 	for topic := range unused {
 		if a.byTopic[topic][group] {
@@ -256,13 +259,31 @@ func (g *groupOffsets) partitions(withPending bool) []TopicPartition {
 // all returns the partitions with a committed, pending or in-flight offset.
 func (g *groupOffsets) all() []TopicPartition {
 	set := map[TopicPartition]bool{}
-	for _, tp := range g.partitions(true) {
-		set[tp] = true
-	}
-	for tp := range g.inFlight {
+	for tp := range g.unsorted {
 		set[tp] = true
 	}
 	return sortedPartitions(set)
+}
+
+// unsorted yields the partitions of all in no particular order, some of them more than once.
+func (g *groupOffsets) unsorted(yield func(TopicPartition) bool) {
+	for i := range g.offsets.rows {
+		if !yield(g.offsets.rows[i].key()) {
+			return
+		}
+	}
+	for _, pending := range g.pending {
+		for tp := range pending {
+			if !yield(tp) {
+				return
+			}
+		}
+	}
+	for tp := range g.inFlight {
+		if !yield(tp) {
+			return
+		}
+	}
 }
 
 // existing returns those of the given partitions that have a committed, pending or in-flight offset.
