@@ -143,3 +143,15 @@ func TestConsumeDropped(t *testing.T) {
 		t.Errorf("rejoined: %v; %v", last, err)
 	}
 }
+
+// A member commits whenever it is idle, so Consume must not be idle between the partitions of one response.
+func TestConsumeIdlesOncePerResponse(t *testing.T) {
+	t.Parallel()
+	const partitions = 500
+	_, c := interleavedLetters(t, partitions, 1)
+	idle := 0
+	o := ConsumeOptions{Topic: "jobs", ToEnd: true, Idle: func() error { idle++; return nil }}
+	if n, err := c.Consume(t.Context(), o, func(*Record) error { return nil }); n != partitions || err != nil || idle > 2 {
+		t.Errorf("got %d records, %v; idle %d times", n, err, idle)
+	}
+}

@@ -49,11 +49,12 @@ type chunk struct {
 	partition int32
 	records   []*Record
 	next      int64 // offset after the last batch, including skipped ones
+	more      bool  // the same response has another chunk, which follows at once
 	err       error
 }
 
 // run passes chunks to take, in order within each partition, until ctx is done or take or a fetch fails. It calls idle
-// before it blocks. Calling run again resumes at the current positions.
+// before it waits for a response. Calling run again resumes at the current positions.
 func (f *fetcher) run(ctx context.Context, take func(chunk) error, idle func() error) error {
 	leaders, err := f.locate(ctx)
 	if err != nil {
@@ -67,13 +68,14 @@ func (f *fetcher) run(ctx context.Context, take func(chunk) error, idle func() e
 	for leader, partitions := range leaders {
 		all.Go(func() { f.fetchLoop(ctx, leader, partitions, chunks) })
 	}
-	for {
-		var got chunk
+	for got := (chunk{}); ; {
 		select {
 		case got = <-chunks:
 		default:
-			if err := idle(); err != nil {
-				return err
+			if !got.more {
+				if err := idle(); err != nil {
+					return err
+				}
 			}
 			select {
 			case got = <-chunks:
@@ -153,21 +155,24 @@ func (f *fetcher) fetchLoop(ctx context.Context, leader int32, next map[int32]in
 			give(chunk{err: err})
 			return
 		}
-		for _, at := range cursors {
-			switch p := fetched[at.Partition]; {
-			case p == nil:
-			case p.ErrorCode != 0:
+		cursors = slices.DeleteFunc(cursors, func(at kafka.Cursor) bool {
+			p := fetched[at.Partition]
+			return p == nil || (p.ErrorCode == 0 && len(p.RecordBatches) == 0)
+		})
+		for i, at := range cursors {
+			p := fetched[at.Partition]
+			if p.ErrorCode != 0 {
 				give(chunk{partition: at.Index, err: partitionError{at.Index, kerr.ErrorForCode(p.ErrorCode)}})
 				return
-			case len(p.RecordBatches) > 0:
-				got := f.decode(p, at.Offset)
-				if !give(got) {
-					return
-				}
-				next[at.Index] = got.next
-				if f.end != nil && got.next >= f.end[at.Index] {
-					delete(next, at.Index)
-				}
+			}
+			got := f.decode(p, at.Offset)
+			got.more = i < len(cursors)-1
+			if !give(got) {
+				return
+			}
+			next[at.Index] = got.next
+			if f.end != nil && got.next >= f.end[at.Index] {
+				delete(next, at.Index)
 			}
 		}
 	}
