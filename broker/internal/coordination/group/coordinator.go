@@ -259,8 +259,11 @@ func (c *Coordinator) TopicsDeleted(names ...string) {
 	c.Shares.tickAll()
 	now := c.Image()
 	c.Offsets.dropTopics(c.Offsets.groupsOf(names), func(o Committed) bool {
+		if !slices.Contains(names, o.Topic) {
+			return false
+		}
 		t, exists := now.Topic(o.Topic)
-		return slices.Contains(names, o.Topic) && (!exists || o.TopicID != t.ID)
+		return !exists || o.TopicID != t.ID
 	})
 }
 

@@ -272,6 +272,11 @@ func (g *groupOffsets) unsorted(yield func(TopicPartition) bool) {
 			return
 		}
 	}
+	g.uncommitted(yield)
+}
+
+// uncommitted yields the partitions with a pending or in-flight offset, some of them more than once.
+func (g *groupOffsets) uncommitted(yield func(TopicPartition) bool) {
 	for _, pending := range g.pending {
 		for tp := range pending {
 			if !yield(tp) {
@@ -299,7 +304,16 @@ func (g *groupOffsets) existing(all []TopicPartition) []TopicPartition {
 
 // obsolete returns the partitions whose offsets all belong to deleted topics.
 func (g *groupOffsets) obsolete(is func(Committed) bool) []TopicPartition {
-	return slices.DeleteFunc(g.all(), func(tp TopicPartition) bool {
+	candidates := map[TopicPartition]bool{} // usually few of the group's partitions; only they are sorted
+	for tp, s := range g.offsets.all() {
+		if is(s.Committed) {
+			candidates[tp] = true
+		}
+	}
+	for tp := range g.uncommitted {
+		candidates[tp] = true
+	}
+	return slices.DeleteFunc(sortedPartitions(candidates), func(tp TopicPartition) bool {
 		all := slices.Clone(g.inFlight[tp])
 		if s, ok := g.offsets.get(tp); ok {
 			all = append(all, s.Committed)

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"fmt"
 	"maps"
 	"testing"
 
@@ -42,4 +43,17 @@ func TestOffsetCacheTopicIndex(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Each deleted topic makes a group look for obsolete offsets, which must not copy or sort those of its other topics.
+func TestObsoleteAmongManyOffsets(t *testing.T) {
+	a := newOffsetCache()
+	for i := range 1000 {
+		a.put("g", stored{Committed: at(fmt.Sprint("t", i), 0, 1)})
+	}
+	var due []TopicPartition
+	allocs := testing.AllocsPerRun(5, func() { due = a.get("g").obsolete(func(c Committed) bool { return c.Topic == "t7" }) })
+	if len(due) != 1 || due[0].Topic != "t7" || allocs > 15 {
+		t.Errorf("got %v with %v allocations", due, allocs)
+	}
 }
