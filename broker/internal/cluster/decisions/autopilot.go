@@ -218,7 +218,7 @@ func (a *Autopilot) trackReplicas(r Policy, o Observation, s AutopilotSettings) 
 		if !alive(id) {
 			a.disturbed = o.Now
 		}
-		a.wait("%s, and its replicas are replaced from %s", r.whyOutOfSync(o.Image, id), timestamp(o.Now.Add(waits[id])))
+		a.wait("%s, and its replicas are replaced from %s, where another broker can take them", r.whyOutOfSync(o.Image, id), timestamp(o.Now.Add(waits[id])))
 	}
 }
 

@@ -196,7 +196,7 @@ func TestAutopilot(t *testing.T) {
 			c := newPiloted(t, "aaaaa").topic("t", 30)
 			c.fence(5)
 			c.wantNoMoves(almost)
-			c.wantStatus(Waiting, "broker 5 is down, and its replicas are replaced from 2000-01-01T00:01:40Z")
+			c.wantStatus(Waiting, "broker 5 is down, and its replicas are replaced from 2000-01-01T00:01:40Z, where another broker can take them")
 			c.run(6 * time.Second)
 			c.wantStatus(Moving, "18 partitions because broker 5 is down")
 			c.run(past)
