@@ -54,8 +54,8 @@ func TestWhatCannotBeStarted(t *testing.T) {
 
 func TestFind(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	if _, err := Find(""); !errors.Is(err, ErrNoBinary) || !strings.Contains(err.Error(), "go build") {
-		t.Errorf("error %v, want ErrNoBinary with the way to build one", err)
+	if _, err := Find(""); !errors.Is(err, ErrNoBinary) || !strings.Contains(err.Error(), "go install") {
+		t.Errorf("error %v, want ErrNoBinary with the way to install one", err)
 	}
 	if _, err := Find("/nowhere/streambus"); !errors.Is(err, ErrNoBinary) {
 		t.Errorf("error %v, want ErrNoBinary", err)
