@@ -37,6 +37,8 @@ type ConsumeOptions struct {
 	ShareGroup string
 	// Filter, if set, selects the records to deliver. The others do not count towards Max, but a Group commits them too.
 	Filter func(*Record) bool
+
+	onBatch func(partition int32, b batch.Batch) // see fetcher
 }
 
 // Record is a consumed record. The caller owns its bytes.
@@ -85,8 +87,8 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Recor
 type offsetSpan struct{ first, last int64 }
 
 // consumeSpans is like Consume with ToEnd, for a separate range of offsets in each partition.
-func (c *Client) consumeSpans(ctx context.Context, topic string, spans map[int32]offsetSpan, show func(*Record) error) error {
-	o := ConsumeOptions{Topic: topic, Partitions: slices.Sorted(maps.Keys(spans)), From: Position{Kind: AtStart}, ToEnd: true}
+func (c *Client) consumeSpans(ctx context.Context, o ConsumeOptions, spans map[int32]offsetSpan, show func(*Record) error) error {
+	o.Partitions, o.From, o.ToEnd = slices.Sorted(maps.Keys(spans)), Position{Kind: AtStart}, true
 	begin, end, err := c.offsetRange(ctx, o)
 	if err != nil {
 		return err
@@ -142,7 +144,7 @@ type consumer struct {
 
 func (c *Client) newConsumer(o ConsumeOptions, end map[int32]int64, show func(*Record) error) *consumer {
 	r := &consumer{c: c, o: o, show: show, end: end, positions: map[int32]int64{}, lastData: time.Now(),
-		f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
+		f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}, onBatch: o.onBatch}}
 	if o.ToEnd {
 		r.f.end = end
 	}

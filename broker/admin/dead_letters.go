@@ -156,6 +156,24 @@ func (all Letters) String() string {
 	return strings.Join(items, ",")
 }
 
+func (all Letters) count() (n int64) {
+	for _, r := range all {
+		n += r.Last - r.First + 1
+	}
+	return n
+}
+
+// first returns at most n letters.
+func (all Letters) first(n int64) (some Letters) {
+	for _, r := range all {
+		if n > 0 {
+			r.Last = min(r.Last, r.First+n-1)
+			some, n = append(some, r), n-(r.Last-r.First+1)
+		}
+	}
+	return some
+}
+
 func (all Letters) contains(partition int32, offset int64) bool {
 	return slices.ContainsFunc(all, func(r LetterRange) bool { return r.Partition == partition && r.First <= offset && offset <= r.Last })
 }

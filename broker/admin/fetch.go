@@ -39,6 +39,9 @@ type fetcher struct {
 	end       map[int32]int64 // offset to stop at, by partition; nil means no limit
 
 	maxPartitionBytes int32 // 0 means partitionBytes
+
+	// onBatch, if set, sees each batch on its leader's goroutine, even one that compaction has emptied.
+	onBatch func(partition int32, b batch.Batch)
 }
 
 // errRecreated reports that the records to be read belonged to a deleted topic of the same name.
@@ -209,6 +212,9 @@ func (f *fetcher) decode(p *kmsg.FetchResponseTopicPartition, next int64) chunk 
 			return got
 		}
 		rest = rest[len(b):]
+		if f.onBatch != nil {
+			f.onBatch(p.Partition, b)
+		}
 		for len(starts) > 0 && starts[0].FirstOffset <= int64(b.LastOffset()) {
 			aborted[batch.ProducerID(starts[0].ProducerID)] = true
 			starts = starts[1:]

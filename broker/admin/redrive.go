@@ -56,7 +56,7 @@ const (
 // maxClockSkew is by how much the clock of a producer, or of another redrive, may differ.
 const maxClockSkew = time.Minute
 
-// Limits of the letters that are redriven together. A crash can repeat that many jobs.
+// Limits of the letters that are redriven together.
 const (
 	redriveLetters = 1000
 	redriveBytes   = 16 << 20
@@ -69,7 +69,8 @@ const (
 // ReceiptTopic, which it creates, so that later calls skip them. A letter that fails stays pending and holds back no
 // other. The rows are in the order of each partition of the dead-letter topic, and are valid even with an error.
 //
-// If ctx ends, it finishes the chunk of letters that it has begun, so that no job is produced twice.
+// If ctx ends, it finishes the chunk of letters that it has begun. If the process or a broker is killed, the next call
+// finds the jobs that were produced without a receipt, reports their letters as redriven, and does not repeat them.
 //
 // Concurrent calls take turns, and each skips the letters that another has redriven meanwhile.
 func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, error) {
@@ -258,7 +259,7 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 	r.checkOrder(ctx, letters)
 	claims := !r.o.DryRun && slices.ContainsFunc(letters, func(l *deadLetter) bool { return l.Status == "" })
 	if claims { // a missing permission also shows here, before any job is produced
-		deadline, err := r.receipts.claim(ctx, r.o.Group, r.waiting)
+		deadline, err := r.receipts.claimResolved(ctx, r.o.Group, r.waiting)
 		if err != nil {
 			return err
 		}
@@ -269,6 +270,9 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 	byTopic := map[string][]*deadLetter{}
 	for _, l := range letters {
 		switch {
+		case r.receipts.has(l.letter) && r.receipts.recovered.contains(l.letter.Partition, l.letter.Offset):
+			l.Status, l.duplicates = StatusRedriven, nil
+			r.warn("an interrupted redrive had produced some of these jobs, and they were not produced again")
 		case r.receipts.has(l.letter):
 			l.Status, l.duplicates = statusTaken, nil
 		case l.Status != "" || l.duplicates != nil:
@@ -283,7 +287,7 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 			err = r.produce(ctx, byTopic[topic])
 		}
 	}
-	var done []*Record
+	var done []*deadLetter
 	for _, l := range letters {
 		if l.duplicates != nil {
 			if l.Status = l.duplicates.Status; l.Status == StatusRedriven || l.Status == StatusPending || l.Status == statusTaken {
@@ -291,12 +295,14 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 			}
 		}
 		if !r.o.DryRun && (l.Status == StatusRedriven || l.Status == StatusDuplicate) {
-			done = append(done, l.letter)
+			done = append(done, l)
 		}
 	}
 	if claims { // even after an interrupt
-		if noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done); noted != nil && len(done) > 0 {
-			err = errors.Join(err, fmt.Errorf("%d jobs are produced, but the next redrive will repeat them: %w", len(done), noted))
+		noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done, err == nil)
+		if noted != nil && len(done) > 0 {
+			err = errors.Join(err, fmt.Errorf("%d jobs are produced, but their letters count as pending until the next redrive: %w",
+				len(done), noted))
 		}
 	}
 	return err
@@ -408,6 +414,13 @@ func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression 
 	}
 	close(jobs)
 	clear(s.by)
+	s.onProducerID = func(ctx context.Context) error {
+		_, rest := splitAcknowledged(s, letters)
+		return r.receipts.intend(ctx, r.o.Group, s, rest)
+	}
+	if err == nil {
+		err = s.onProducerID(ctx)
+	}
 	if err == nil {
 		err = s.run(ctx, jobs)
 	}
@@ -415,14 +428,9 @@ func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression 
 	for refused(err) && s.drop(refused) {
 		err = cmp.Or(s.drain(ctx), err)
 	}
-	counted := map[int32]int64{}
-	for _, l := range letters {
-		counted[l.Partition]++
-		if acknowledged := s.by[l.Partition]; acknowledged != nil && counted[l.Partition] <= acknowledged.Records {
-			l.Status = StatusRedriven
-		} else {
-			rest = append(rest, l)
-		}
+	acknowledged, rest := splitAcknowledged(s, letters)
+	for _, l := range acknowledged {
+		l.Status = StatusRedriven
 	}
 	if err != nil { // it may still hold records, and its sequence numbers are uncertain
 		s.client.Close()
@@ -430,6 +438,20 @@ func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression 
 		return rest, r.c.explain(what, err)
 	}
 	return nil, nil
+}
+
+// splitAcknowledged separates the letters whose jobs a sender has had acknowledged from the others.
+func splitAcknowledged(s *sender, letters []*deadLetter) (acknowledged, rest []*deadLetter) {
+	counted := map[int32]int64{}
+	for _, l := range letters {
+		counted[l.Partition]++
+		if p := s.by[l.Partition]; p != nil && counted[l.Partition] <= p.Records {
+			acknowledged = append(acknowledged, l)
+		} else {
+			rest = append(rest, l)
+		}
+	}
+	return acknowledged, rest
 }
 
 // readJobs reads the original records of the first letters that have no copy, up to about redriveBytes. It returns how
@@ -482,7 +504,7 @@ func (r *redriver) readFrom(ctx context.Context, topic string, wanted map[int32]
 	for partition, run := range wanted {
 		spans[partition] = offsetSpan{run[0].Offset, run[len(run)-1].Offset}
 	}
-	err := r.c.consumeSpans(ctx, topic, spans, func(rec *Record) error {
+	err := r.c.consumeSpans(ctx, ConsumeOptions{Topic: topic}, spans, func(rec *Record) error {
 		run := wanted[rec.Partition]
 		for ; len(run) > 0 && run[0].Offset <= rec.Offset; run = run[1:] {
 			if l := run[0]; l.Offset < rec.Offset {

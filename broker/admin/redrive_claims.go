@@ -57,7 +57,7 @@ func (r *receipts) claim(ctx context.Context, group string, waiting func(atMost 
 		}
 		if err := r.read(ctx); err != nil {
 			if !deadline.IsZero() {
-				_ = r.write(context.WithoutCancel(ctx), group, nil) // otherwise a claim that it has won expires
+				_ = r.write(context.WithoutCancel(ctx), group, nil, false) // otherwise a claim that it has won expires
 			}
 			if r.holder.id != "" && r.holder.id != r.own && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				err = fmt.Errorf("another redrive is running, or was killed; try again in %v", work+claimGrace+maxClockSkew)

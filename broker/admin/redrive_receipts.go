@@ -30,6 +30,9 @@ type receipt struct {
 	Claim   string `json:"claim,omitempty"`   // the ID of a new claim
 	Seconds int32  `json:"seconds,omitempty"` // for which it holds
 	Ends    string `json:"ends,omitempty"`    // the ID of the writer's claim, or of an expired one that Claim replaces
+
+	Intent   *intent `json:"intent,omitempty"`
+	Resolved bool    `json:"resolved,omitempty"` // every job of the group's earlier intents that was produced has a receipt
 }
 
 // receipts are the receipts of a dead-letter topic.
@@ -43,6 +46,9 @@ type receipts struct {
 	next       int64           // the offset of the next receipt to read
 	holder     claim
 	own        string // the ID of this redrive's latest claim
+
+	intents   map[string][]*intent // that are not resolved, by group
+	recovered Letters              // whose jobs this redrive has found, but an interrupted one has produced
 }
 
 func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*receipts, error) {
@@ -50,7 +56,8 @@ func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*rec
 	if err != nil {
 		return nil, err
 	}
-	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), newest: map[[2]int64]int64{}, start: start, end: end}
+	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), newest: map[[2]int64]int64{}, start: start, end: end,
+		intents: map[string][]*intent{}}
 	call, done := c.withTimeout(ctx)
 	defer done()
 	if _, err := c.lookupTopics(call, []string{r.topic}); errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -78,6 +85,11 @@ func (r *receipts) read(ctx context.Context) error {
 				at := [2]int64{int64(l.Partition), o}
 				r.newest[at] = max(r.newest[at], x.Newest)
 			}
+		}
+		if x.Intent != nil {
+			r.intents[x.Group] = append(r.intents[x.Group], x.Intent)
+		} else if x.Resolved && x.Ends == r.holder.id { // a writer that has lost its claim may not know all intents
+			delete(r.intents, x.Group)
 		}
 		r.holder.observe(x, rec.Timestamp, time.Now())
 		r.next = rec.Offset + 1
@@ -108,15 +120,19 @@ func (r *receipts) create(ctx context.Context) error {
 	return nil
 }
 
-// write notes that letters are redriven, and ends the claim.
-func (r *receipts) write(ctx context.Context, group string, letters []*Record) error {
-	x := receipt{Group: group, Ends: r.own}
-	var ranges Letters
+// write notes that letters are redriven, and ends the claim. resolved says that no other job can have been produced.
+func (r *receipts) write(ctx context.Context, group string, letters []*deadLetter, resolved bool) error {
+	ranges, newest := rangesOf(letters)
+	return r.append(ctx, receipt{Group: group, Letters: ranges.String(), Newest: newest, Ends: r.own, Resolved: resolved})
+}
+
+// rangesOf returns the offsets of letters in their order, and their largest timestamp in ms.
+func rangesOf(letters []*deadLetter) (ranges Letters, newest int64) {
 	for _, l := range letters {
-		ranges, x.Newest = ranges.add(LetterRange{l.Partition, l.Offset, l.Offset}), max(x.Newest, l.Timestamp.UnixMilli())
+		rec := l.letter
+		ranges, newest = ranges.add(LetterRange{rec.Partition, rec.Offset, rec.Offset}), max(newest, rec.Timestamp.UnixMilli())
 	}
-	x.Letters = ranges.String()
-	return r.append(ctx, x)
+	return ranges, newest
 }
 
 func (r *receipts) append(ctx context.Context, x receipt) error {

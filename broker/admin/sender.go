@@ -39,6 +39,7 @@ type sender struct {
 	client        *kgo.Client // configured with the requested acks
 	topic         string
 	onCreate      func()
+	onProducerID  func(context.Context) error // optional; called before the first batch under a new producer ID
 	codec         batch.Codec
 	maxBatchBytes int  // limit of a batch with several records; lowered after a size error
 	idempotent    bool // use a producer ID and sequence numbers
@@ -143,6 +144,9 @@ func (s *sender) initProducerID(ctx context.Context) error {
 			s.id, s.epoch = id, epoch
 			for i := range s.queues {
 				s.queues[i].next, s.queues[i].sealed = 0, nil
+			}
+			if s.onProducerID != nil {
+				return s.onProducerID(ctx)
 			}
 			return nil
 		case ctx.Err() != nil:
