@@ -26,6 +26,7 @@ func (b *Broker) console(handlers *api.Server) http.Handler {
 			return b.server.Pipe(api.WebListener, handlers.SessionAs(identityOf(ctx)))
 		},
 		Observer: func(ctx context.Context) observe.Client { return handlers.Observer(identityOf(ctx)) },
+		Nonce:    func() string { return handlers.Console.Nonces.Issue(handlers.NodeID) },
 		Schemas:  b.schemasFor,
 		Permissions: func(ctx context.Context) *acl.View {
 			if b.authorizer.Load() == nil {

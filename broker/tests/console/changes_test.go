@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -75,6 +76,32 @@ func TestRedriveSurvivesItsRequest(t *testing.T) {
 		t.Errorf("%d letters were redriven, and %d are left: %v", len(rows), left, err)
 	}
 	once("tasks", 10)
+}
+
+// W13: behind a load balancer any broker takes a form, and the cluster applies it once, even across a restart.
+func TestFormAppliesOnceInCluster(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.AnyWeb)
+	harness.CreateReplicated(t, kadm.NewClient(c.Client()), 1, "clicks")
+	form := harness.FormURL("produce", "topic", "clicks")
+	post := func(broker int, nonce string) harness.WebPage {
+		return c.Brokers[broker].Visitor().Post(form, "value", "a", "once", nonce)
+	}
+
+	nonce := c.Brokers[0].Visitor().Get(form).Field("once")
+	post(1, nonce).Want(http.StatusSeeOther)
+	post(2, nonce).Want(http.StatusConflict, "already submitted")
+	post(0, nonce).Want(http.StatusConflict, "already submitted")
+
+	c.Brokers[0].Stop()
+	post(2, c.Brokers[1].Visitor().Get(form).Field("once")).Want(http.StatusSeeOther)
+	c.Start(0)
+	refusal := post(0, nonce).Want(http.StatusConflict, "This request changed nothing", "submit it again")
+	post(0, refusal.Field("once")).Want(http.StatusSeeOther)
+
+	if got := (failedQueue{t: t, root: harness.Connect(t, c.Brokers[1].Endpoint)}).records("clicks"); len(got) != 3 {
+		t.Errorf("three forms have produced %d records", len(got))
+	}
 }
 
 // W11, W13: a form applies what it has previewed, once, or nothing.

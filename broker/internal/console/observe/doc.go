@@ -16,6 +16,7 @@
 //	history.go      History: what is sampled
 //	connections.go  the open connections
 //	refusals.go     recently refused clients
+//	nonces.go       telling a repeated form from a new one, on any broker
 //
 // # Invariants
 //

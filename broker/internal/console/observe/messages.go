@@ -16,7 +16,25 @@ type Query struct {
 	Positions *PositionsQuery `json:"Positions,omitzero"`
 	Search    *search.Request `json:"Search,omitzero"`
 	Clients   bool            `json:"Clients,omitzero"`
+	Redeem    *Submission     `json:"Redeem,omitzero"`
 }
+
+// Submission identifies a submitted form to the broker that served it (see Nonces).
+type Submission struct {
+	Process string `json:"Process"`
+	Serial  int64  `json:"Serial"`
+	Digest  string `json:"Digest"` // of the user and the values
+}
+
+// Redemption says whether a Submission is new.
+type Redemption string
+
+// The redemptions.
+const (
+	First      Redemption = "first"
+	Repeated   Redemption = "repeated"
+	Unverified Redemption = "" // the broker has restarted, has forgotten the nonce, or does not respond
+)
 
 // Report is one broker's response to a Query.
 type Report struct {
@@ -32,6 +50,7 @@ type Report struct {
 	Load        []Load         `json:"Load,omitzero"`
 	Loading     bool           `json:"Loading,omitzero"`   // a group coordinator is loading, so Groups may be incomplete
 	GroupsCut   bool           `json:"GroupsCut,omitzero"` // Groups lacks some, for lack of memory
+	Redemption  Redemption     `json:"Redemption,omitzero"`
 }
 
 // Window selects the samples of a Series. The zero Window is one point: the latest sample.

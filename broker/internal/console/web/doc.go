@@ -31,6 +31,6 @@
 //	W11  Every change is audited with the principal and listener=web. A destructive form needs the name typed and
 //	     carries the topic ID, so that a stale page cannot delete a re-created topic.
 //	W12  Concurrent requests, request bodies, table rows, exports and the time of a request are bounded.
-//	W13  A form reads its input and reports its result through package change, as its command does. A broker applies a
+//	W13  A form reads its input and reports its result through package change, as its command does. The cluster applies a
 //	     submission once, and finishes it even if the request ends.
 package web

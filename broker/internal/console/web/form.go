@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"slices"
@@ -192,7 +191,7 @@ func (f *form) read(r *request) (values, error) {
 
 func (f *form) page(r *request, v values) *formPage {
 	p := &formPage{Title: f.title, About: f.about, Back: pathTo(f.back(v)), Fields: f.fields, Values: v, Confirm: v[f.confirm],
-		Danger: f.danger || f.confirm != "", NeedsPreview: f.plan != nil, Command: f.command(v), Once: rand.Text()}
+		Danger: f.danger || f.confirm != "", NeedsPreview: f.plan != nil, Command: f.command(v), Once: r.console.Nonce()}
 	if f.describe != nil {
 		p.Command, p.Note = f.describe(r, v)
 	}

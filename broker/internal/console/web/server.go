@@ -27,6 +27,7 @@ import (
 type Options struct {
 	Dial     func(context.Context) net.Conn // opens an in-process Kafka connection
 	Observer func(context.Context) observe.Client
+	Nonce    func() string // see observe.Nonces
 	Schemas  func(*http.Request) *registry.Session
 	// Permissions only decides which controls are disabled. The Kafka API does the enforcing.
 	Permissions func(context.Context) *acl.View

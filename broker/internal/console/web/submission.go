@@ -15,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/base/httpd"
 	"github.com/streambus/streambus/broker/internal/change"
+	"github.com/streambus/streambus/broker/internal/console/observe"
 )
 
 const (
@@ -28,6 +29,7 @@ const (
 // A submission is one application of a form. It outlives its request, and a repeated request joins it (W13).
 type submission struct {
 	id, user string
+	nonce    string // empty if no page has sent the request
 	repeated atomic.Bool
 	progress atomic.Pointer[string]
 	long     chan struct{} // closed at the first progress
@@ -79,7 +81,8 @@ func closed(c chan struct{}) bool {
 func (f *form) start(r *request, v values) (*submission, error) {
 	c, user := r.console, httpd.CallerOf(r.ctx).Principal
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", cmp.Or(r.PostForm.Get("once"), rand.Text()), user, f.name, v))
-	s := &submission{id: fmt.Sprintf("%x", sum[:16]), user: user, long: make(chan struct{}), finished: make(chan struct{})}
+	s := &submission{id: fmt.Sprintf("%x", sum[:16]), user: user, nonce: r.PostForm.Get("once"),
+		long: make(chan struct{}), finished: make(chan struct{})}
 
 	c.submissions.mu.Lock()
 	defer c.submissions.mu.Unlock()
@@ -116,6 +119,9 @@ func (s *submission) run(r *request, f *form, v values) {
 			s.err = statusError{http.StatusInternalServerError, "Internal error; see the broker's log."}
 		}
 	}()
+	if s.err = s.redeem(r); s.err != nil {
+		return
+	}
 	if s.err = r.connect(); s.err != nil {
 		return
 	}
@@ -126,6 +132,21 @@ func (s *submission) run(r *request, f *form, v values) {
 	if err == nil && !report.Nothing && f.next != nil {
 		s.next = f.next(r, v)
 	}
+}
+
+// redeem fails if another broker, or this one before a restart, may have applied the submission.
+func (s *submission) redeem(r *request) error {
+	if s.nonce == "" {
+		return nil
+	}
+	switch r.console.Observer(r.ctx).Redeem(r.ctx, s.nonce, s.id) {
+	case observe.First:
+		return nil
+	case observe.Repeated:
+		return statusError{http.StatusConflict, "This form was already submitted, so nothing was repeated. Check the result before you submit it again."}
+	}
+	return statusError{http.StatusConflict, "This request changed nothing: the form has expired, or the broker that served it has " +
+		"restarted or does not respond. If you submitted it before, check the result first. Otherwise submit it again."}
 }
 
 // reportProgress lets the browser stop waiting, and show a text until the submission has finished.

@@ -181,6 +181,9 @@ func (c *caller) report(ctx context.Context, q *observe.Query) (out *observe.Rep
 		out.Refusals = s.Console.Refusals.List()
 		out.Load = s.Console.Connections.Load(time.Now())
 	}
+	if q.Redeem != nil {
+		out.Redemption = s.Console.Nonces.Redeem(*q.Redeem)
+	}
 	if q.Search != nil {
 		out.Search, err = c.search(ctx, *q.Search)
 	}

@@ -18,6 +18,7 @@ import (
 
 // Console is what a broker records for the console. Its exported methods do nothing if it is nil.
 type Console struct {
+	Nonces      observe.Nonces
 	History     *observe.History
 	Connections observe.Connections
 	Refusals    observe.Refusals
