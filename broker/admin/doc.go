@@ -12,7 +12,7 @@
 //
 // # Timeouts
 //
-// Options.Timeout bounds each call, except those whose duration depends on the data: Produce, Consume, Redrive, the
-// mirror calls, and the calls that wait for a reassignment. In these it bounds each request, and the context bounds the
-// whole call.
+// Options.Timeout bounds each call, except those whose duration depends on the data: Produce, Consume, Redrive,
+// PlanReset, the calls that create, grow or delete a list of topics or groups, the mirror calls, and the calls that wait
+// for a reassignment. In these it bounds each request, and the context bounds the whole call.
 package admin

@@ -128,6 +128,11 @@ func (c *Client) advise(what string, err error) error {
 		return fmt.Errorf("%s: %w", what, advised{err, text + tlsHint(err)})
 	// franz-go redials at the deadline
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
+		if len(c.kgo.DiscoveredBrokers()) > 0 { // the cluster has responded before
+			return fmt.Errorf("%s: %w", what, advised{errors.Join(ErrUnreachable, err), fmt.Sprintf(
+				"the request timed out after %v, and a change may still take effect: a broker is slow or down (see `streambus cluster`); "+
+					"raise --timeout to wait longer", c.o.Timeout)})
+		}
 		return fmt.Errorf("%s: %w within %v at %s: the broker is down, overloaded or waiting for other brokers (check its log and /readyz), or this is not a Kafka listener; raise --timeout to wait longer",
 			what, ErrUnreachable, c.o.Timeout, brokers)
 	// the bootstrap broker responded, but another one did not

@@ -172,21 +172,17 @@ func (c *Client) CommittedOffsets(ctx context.Context, group string) (rows []Com
 
 // DeleteGroups deletes empty groups and their committed offsets.
 func (c *Client) DeleteGroups(ctx context.Context, groups ...string) ([]Result, error) {
-	ctx, done := c.withTimeout(ctx)
-	defer done()
-	all, err := c.kadm.DeleteGroups(ctx, groups...)
-	if err != nil {
-		return nil, c.explain("delete groups", err)
-	}
-	rows, errs := []Result{}, []error{}
-	for _, g := range all.Sorted() {
-		if g.Err != nil {
-			errs = append(errs, c.kadmError("delete group "+g.Group, g.Err, g.ErrMessage))
-			continue
+	return inBatches(ctx, c, "delete groups", groups, func(ctx context.Context, groups []string) (rows []Result, errs []error, err error) {
+		all, err := c.kadm.DeleteGroups(ctx, groups...) // if one coordinator fails, the others have still deleted their groups
+		for _, g := range all.Sorted() {
+			if g.Err != nil {
+				errs = append(errs, c.kadmError("delete group "+g.Group, g.Err, g.ErrMessage))
+				continue
+			}
+			rows = append(rows, Result{"group", g.Group, "deleted"})
 		}
-		rows = append(rows, Result{"group", g.Group, "deleted"})
-	}
-	return rows, errors.Join(errs...)
+		return rows, errs, err
+	})
 }
 
 // Scope selects partitions by topic. An empty list selects all of a topic's partitions.
@@ -205,9 +201,9 @@ type OffsetReset struct {
 // PlanReset computes an offset reset without committing it. An empty scope selects all partitions with a committed
 // offset. Each offset is clamped to its partition's range.
 func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Position) ([]OffsetReset, error) {
-	ctx, done := c.withTimeout(ctx)
+	bounded, done := c.withTimeout(ctx)
 	defer done()
-	fetched, err := c.groupOffsets(ctx, group)
+	fetched, err := c.groupOffsets(bounded, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a new group has no offsets
 		return nil, c.explain("offsets of group "+group, err)
 	}
@@ -220,6 +216,10 @@ func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Po
 			return nil, fmt.Errorf("group %s has no committed offsets; specify the topics with --topic", group)
 		}
 	}
+	scope, err = c.expandScope(ctx, scope)
+	if err != nil {
+		return nil, err
+	}
 	starts, err := c.resolveScope(ctx, scope, Position{Kind: AtStart})
 	if err != nil {
 		return nil, err
@@ -228,9 +228,13 @@ func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Po
 	if err != nil {
 		return nil, err
 	}
-	targets, err := c.resolveScope(ctx, scope, to)
-	if err != nil {
-		return nil, err
+	targets := ends
+	if to.Kind == AtStart {
+		targets = starts
+	} else if to.Kind != AtEnd {
+		if targets, err = c.resolveScope(ctx, scope, to); err != nil {
+			return nil, err
+		}
 	}
 
 	rows := []OffsetReset{}
@@ -301,16 +305,21 @@ func (c *Client) DeleteOffsets(ctx context.Context, group string, scope Scope) (
 	if c.isShareGroup(ctx, group) {
 		return c.deleteShareOffsets(ctx, group, scope)
 	}
-	set := kadm.TopicsSet{}
+	set, whole := kadm.TopicsSet{}, Scope{}
 	for topic, partitions := range scope {
 		if len(partitions) == 0 {
-			at, err := c.resolve(ctx, topic, nil, Position{})
-			if err != nil {
-				return nil, err
-			}
-			partitions = slices.Collect(maps.Keys(at))
+			whole[topic] = nil
 		}
 		set.Add(topic, partitions...)
+	}
+	if len(whole) > 0 {
+		expanded, err := c.expandScope(ctx, whole)
+		if err != nil {
+			return nil, err
+		}
+		for topic, partitions := range expanded {
+			set.Add(topic, partitions...)
+		}
 	}
 	all, err := c.kadm.DeleteOffsets(ctx, group, set)
 	if err != nil {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -26,14 +27,54 @@ func (c *Client) TopicsHealth(ctx context.Context, topics ...string) ([]TopicHea
 	for i, t := range known {
 		rows[i].Topic = topicRow(t)
 		for _, p := range t.Partitions {
-			if p.Leader < 0 {
-				rows[i].Offline++
-			} else if len(p.ISR) < len(p.Replicas) {
-				rows[i].UnderReplicated++
-			}
+			rows[i].count(p.Leader, p.Replicas, p.ISR)
 		}
 	}
 	return rows, err
+}
+
+func (t *TopicHealth) count(leader int32, replicas, isr []int32) {
+	if leader < 0 {
+		t.Offline++
+	} else if len(isr) < len(replicas) {
+		t.UnderReplicated++
+	}
+}
+
+// LookupTopics describes topics in one request. Each name is in exactly one of the results.
+func (c *Client) LookupTopics(ctx context.Context, names ...string) (found map[string]TopicHealth, failed map[string]error) {
+	found, failed = map[string]TopicHealth{}, map[string]error{}
+	if len(names) == 0 { // a request would return all topics
+		return found, failed
+	}
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	req := kmsg.NewPtrMetadataRequest() // kadm fails as a whole if one topic is denied
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := call[*kmsg.MetadataResponse](ctx, c, "describe topics", req)
+	for _, name := range names {
+		failed[name] = cmp.Or(err, kafka.ErrOmitted)
+	}
+	if err != nil {
+		return found, failed
+	}
+	for _, t := range resp.Topics {
+		name := deref(t.Topic, "")
+		if t.ErrorCode != 0 {
+			failed[name] = c.responseError("topic "+name, t.ErrorCode, nil)
+			continue
+		}
+		row := TopicHealth{Topic: topicRow(kadm.TopicDetail{Topic: name, ID: t.TopicID, IsInternal: t.IsInternal})}
+		for _, p := range t.Partitions {
+			row.Partitions, row.Replication = row.Partitions+1, len(p.Replicas)
+			row.count(p.Leader, p.Replicas, p.ISR)
+		}
+		found[name] = row
+		delete(failed, name)
+	}
+	return found, failed
 }
 
 // PartitionSizes returns the size in bytes of each partition's largest replica, by topic. It omits the replicas of

@@ -147,8 +147,6 @@ type NewTopic struct {
 
 // CreateTopics creates topics with the same configuration.
 func (c *Client) CreateTopics(ctx context.Context, n NewTopic, topics ...string) ([]Topic, error) {
-	ctx, done := c.withTimeout(ctx)
-	defer done()
 	settings := map[string]*string{}
 	for k, v := range n.Settings {
 		settings[k] = &v
@@ -157,25 +155,23 @@ func (c *Client) CreateTopics(ctx context.Context, n NewTopic, topics ...string)
 	if n.DryRun {
 		create = c.kadm.ValidateCreateTopics
 	}
-	all, err := create(ctx, n.Partitions, n.Replication, settings, topics...)
-	if err != nil {
-		return nil, c.explain("create topics", err)
-	}
-	rows, errs := []Topic{}, []error{}
-	for _, name := range slices.Sorted(maps.Keys(all)) { // kadm sorts them by their IDs
-		switch t := all[name]; {
-		case t.Err == nil:
-			row := Topic{Topic: t.Topic, Partitions: int(t.NumPartitions), Replication: int(t.ReplicationFactor)}
-			if t.ID != (kadm.TopicID{}) {
-				row.ID = idString(t.ID)
+	return inBatches(ctx, c, "create topics", topics, func(ctx context.Context, topics []string) (rows []Topic, errs []error, err error) {
+		all, err := create(ctx, n.Partitions, n.Replication, settings, topics...)
+		for _, name := range slices.Sorted(maps.Keys(all)) { // kadm sorts them by their IDs
+			switch t := all[name]; {
+			case t.Err == nil:
+				row := Topic{Topic: t.Topic, Partitions: int(t.NumPartitions), Replication: int(t.ReplicationFactor)}
+				if t.ID != (kadm.TopicID{}) {
+					row.ID = idString(t.ID)
+				}
+				rows = append(rows, row)
+			case n.IfNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists):
+			default:
+				errs = append(errs, c.kadmError("create topic "+t.Topic, t.Err, t.ErrMessage))
 			}
-			rows = append(rows, row)
-		case n.IfNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists):
-		default:
-			errs = append(errs, c.kadmError("create topic "+t.Topic, t.Err, t.ErrMessage))
 		}
-	}
-	return rows, errors.Join(errs...)
+		return rows, errs, err
+	})
 }
 
 // Result describes one completed change.
@@ -187,64 +183,52 @@ type Result struct {
 
 // DeleteTopics deletes topics and all their records.
 func (c *Client) DeleteTopics(ctx context.Context, ifExists bool, topics ...string) ([]Result, error) {
-	ctx, done := c.withTimeout(ctx)
-	defer done()
-	all, err := c.kadm.DeleteTopics(ctx, topics...)
-	if err != nil {
-		return nil, c.explain("delete topics", err)
-	}
-	rows, errs := []Result{}, []error{}
-	for _, t := range all.Sorted() {
-		switch {
-		case t.Err == nil:
-			rows = append(rows, Result{"topic", t.Topic, "deleted"})
-		case ifExists && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
-		default:
-			errs = append(errs, c.kadmError("delete topic "+t.Topic, t.Err, t.ErrMessage))
+	return inBatches(ctx, c, "delete topics", topics, func(ctx context.Context, topics []string) (rows []Result, errs []error, err error) {
+		all, err := c.kadm.DeleteTopics(ctx, topics...)
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			switch t := all[name]; {
+			case t.Err == nil:
+				rows = append(rows, Result{"topic", t.Topic, "deleted"})
+			case ifExists && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+			default:
+				errs = append(errs, c.kadmError("delete topic "+t.Topic, t.Err, t.ErrMessage))
+			}
 		}
-	}
-	return rows, errors.Join(errs...)
+		return rows, errs, err
+	})
 }
 
 // AddPartitions raises the partition count of topics to total.
 func (c *Client) AddPartitions(ctx context.Context, total int, dryRun bool, topics ...string) ([]Result, error) {
-	ctx, done := c.withTimeout(ctx)
-	defer done()
-	update := c.kadm.UpdatePartitions
+	update, what := c.kadm.UpdatePartitions, fmt.Sprintf("has_%d_partitions", total)
 	if dryRun {
-		update = c.kadm.ValidateUpdatePartitions
+		update, what = c.kadm.ValidateUpdatePartitions, fmt.Sprintf("could_have_%d_partitions", total)
 	}
-	all, err := update(ctx, total, topics...)
-	if err != nil {
-		return nil, c.explain("add partitions", err)
-	}
-	rows, errs := []Result{}, []error{}
-	for _, t := range all.Sorted() {
-		if t.Err != nil {
-			errs = append(errs, c.kadmError("add partitions to topic "+t.Topic, t.Err, t.ErrMessage))
-			continue
+	return inBatches(ctx, c, "add partitions", topics, func(ctx context.Context, topics []string) (rows []Result, errs []error, err error) {
+		all, err := update(ctx, total, topics...)
+		for _, t := range all.Sorted() {
+			if t.Err != nil {
+				errs = append(errs, c.kadmError("add partitions to topic "+t.Topic, t.Err, t.ErrMessage))
+				continue
+			}
+			rows = append(rows, Result{"topic", t.Topic, what})
 		}
-		what := fmt.Sprintf("has_%d_partitions", total)
-		if dryRun {
-			what = fmt.Sprintf("could_have_%d_partitions", total)
-		}
-		rows = append(rows, Result{"topic", t.Topic, what})
-	}
-	return rows, errors.Join(errs...)
+		return rows, errs, err
+	})
 }
 
 // resolve returns the offset of a position in each partition. No partitions means all.
 func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, to Position) (map[int32]int64, error) {
-	all, err := c.resolveScope(ctx, Scope{topic: partitions}, to)
-	return all[topic], err
-}
-
-// resolveScope is resolve for several topics, which share their requests. The scope must not be empty.
-func (c *Client) resolveScope(ctx context.Context, scope Scope, to Position) (map[string]map[int32]int64, error) {
-	scope, err := c.expandScope(ctx, scope)
+	scope, err := c.expandScope(ctx, Scope{topic: partitions})
 	if err != nil {
 		return nil, err
 	}
+	all, err := c.resolveScope(ctx, scope, to)
+	return all[topic], err
+}
+
+// resolveScope is resolve for a scope from expandScope, whose topics share their requests.
+func (c *Client) resolveScope(ctx context.Context, scope Scope, to Position) (map[string]map[int32]int64, error) {
 	topics := slices.Sorted(maps.Keys(scope))
 	var toList []string // the topics in which the position is not an offset
 	listAt := to
@@ -277,8 +261,11 @@ func (c *Client) resolveScope(ctx context.Context, scope Scope, to Position) (ma
 	return all, nil
 }
 
-// expandScope returns a scope that names all its partitions. It fails if one of them does not exist.
+// expandScope returns a scope that names all its partitions. It fails if one of them does not exist. The scope must
+// not be empty.
 func (c *Client) expandScope(ctx context.Context, scope Scope) (Scope, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
 	topics := slices.Sorted(maps.Keys(scope))
 	known, err := c.lookupTopics(ctx, topics)
 	if err != nil {
@@ -304,6 +291,8 @@ func (c *Client) expandScope(ctx context.Context, scope Scope) (Scope, error) {
 
 // listOffsets asks the leaders of topics for a position that is not an offset.
 func (c *Client) listOffsets(ctx context.Context, topics []string, at Position) (kadm.ListedOffsets, error) {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
 	switch {
 	case len(topics) == 0: // an empty list would select all topics
 		return nil, nil

@@ -67,20 +67,16 @@ func (r ResetOffsets) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 		return Plan{}, err
 	}
 
-	token := resetToken{g.Type, map[string]string{}, map[string]map[int32][2]int64{}}
+	token := resetToken{Type: g.Type, Moves: map[string]map[int32][2]int64{}}
 	for _, m := range rows {
 		if token.Moves[m.Topic] == nil {
 			token.Moves[m.Topic] = map[int32][2]int64{}
 		}
 		token.Moves[m.Topic][m.Partition] = [2]int64{m.From, m.To}
 	}
-	topics := lookupTopics(ctx, a, slices.Collect(maps.Keys(token.Moves)))
-	for name := range token.Moves {
-		t, err := topics.named(ctx, name)
-		if err != nil {
-			return Plan{}, err
-		}
-		token.TopicIDs[name] = t.ID
+	token.TopicIDs, err = topicIDs(ctx, a, slices.Sorted(maps.Keys(token.Moves))...)
+	if err != nil {
+		return Plan{}, err
 	}
 	text, err := json.Marshal(token)
 	plan := Plan{did(rows, "reset %s", r.describe(rows, g)), string(text)}
@@ -118,15 +114,15 @@ func (r ResetOffsets) Apply(ctx context.Context, a *admin.Client, token string) 
 		return Report{}, checkEmpty(r.Group, g)
 	}
 
-	scope, topics := admin.Scope{}, lookupTopics(ctx, a, slices.Collect(maps.Keys(planned.Moves)))
+	scope := admin.Scope{}
 	for topic, moves := range planned.Moves {
 		if len(moves) == 0 {
 			return Report{}, errToken
 		}
-		if err := topics.checkID(ctx, topic, planned.TopicIDs[topic]); err != nil {
-			return Report{}, err
-		}
 		scope[topic] = slices.Collect(maps.Keys(moves))
+	}
+	if err := checkTopicIDs(ctx, a, planned.TopicIDs, slices.Sorted(maps.Keys(scope))...); err != nil {
+		return Report{}, err
 	}
 
 	// A plan for the end has the current committed offset and end offset of each partition.
@@ -173,10 +169,12 @@ func (d DeleteOffsets) Plan(ctx context.Context, a *admin.Client) (Plan, error) 
 	if err != nil {
 		return Plan{}, err
 	}
-	for _, topic := range slices.Sorted(maps.Keys(scope)) {
-		switch _, err := topicNamed(ctx, a, topic); {
-		case err != nil:
-			return Plan{}, err
+	topics := slices.Sorted(maps.Keys(scope))
+	if _, err := topicIDs(ctx, a, topics...); err != nil {
+		return Plan{}, err
+	}
+	for _, topic := range topics {
+		switch {
 		case g.Type == admin.ShareGroup && len(scope[topic]) > 0:
 			return Plan{}, invalid("a share group's offsets are deleted for whole topics; name %s without partitions", topic)
 		case g.Members > 0 && (g.Type == admin.ShareGroup || slices.Contains(g.Assigned, topic)):

@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/internal/humanize"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // A Report says what a change did. With an error, it says what was done before.
@@ -61,11 +62,11 @@ func cellOf(v reflect.Value) string {
 	case v.Kind() == reflect.Slice:
 		return strings.Trim(fmt.Sprint(v), "[]")
 	}
-	text := fmt.Sprint(v)
-	if short := fmt.Sprintf("%.*s", maxRunes, text); len(short) < len(text) {
+	cell := fmt.Sprint(v)
+	if short := fmt.Sprintf("%.*s", maxRunes, cell); len(short) < len(cell) {
 		return short + "…"
 	}
-	return text
+	return cell
 }
 
 func (r *Report) warn(format string, args ...any) {
@@ -133,7 +134,7 @@ func named(noun string, names []string) string {
 	if len(names) != 1 {
 		noun += "s"
 	}
-	return "the " + noun + " " + strings.Join(names, ", ")
+	return "the " + noun + " " + text.Abridge(names, 20, ", ")
 }
 
 func namesOf(rows []admin.Result) (names []string) {

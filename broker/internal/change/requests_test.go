@@ -66,7 +66,8 @@ func TestChangesOfManyTopics(t *testing.T) {
 		{ResetOffsets{Group: "g", Topics: topics, To: "end"}, "400 offsets of the new consumer group g, for a lag of 0 records"},
 		{ResetOffsets{Group: "g", To: "-1h"}, "400 offsets of group g, for a lag of 3 records"},
 		{ResetOffsets{Group: "g", To: "+1"}, "400 offsets of group g, for a lag of 2 records"},
-		{DeleteTopics{Names: append(topics, "missing"), IfExists: true}, "with 3 records"},
+		{DeleteOffsets{Group: "g", Topics: topics}, "400 committed offsets"},
+		{DeleteTopics{Names: append(topics, numbered("missing", 200)...), IfExists: true}, "with 3 records"},
 	} {
 		requests.Store(0)
 		planAndApply(t, a, c.change, c.want)

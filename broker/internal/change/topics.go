@@ -1,7 +1,6 @@
 package change
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -65,22 +64,21 @@ func (d DeleteTopics) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 	var rows []doomedTopic
 	var names, ids []string
 	var records int64
-	topics := lookupTopics(ctx, a, Names(d.Names...))
-	counts := topics.countRecords(ctx)
+	topics, failed := a.LookupTopics(ctx, Names(d.Names...)...)
+	counts := countRecords(ctx, a, topics)
 	for _, name := range Names(d.Names...) {
 		row := doomedTopic{name, -1, -1}
-		switch t, err := topics.named(ctx, name); {
+		switch t, err := topics[name], failed[name]; {
 		case admin.IsUnknownTopic(err) && d.IfExists:
 			continue
 		case admin.IsDenied(err): // a user who may delete on the cluster need not see the topic
 		case err != nil:
 			return Plan{}, err
 		default:
-			n, counted := counts[name]
-			if !counted {
-				n = countRecords(ctx, a, t)
+			row.Partitions, ids = t.Partitions, append(ids, t.ID)
+			if n, counted := counts[name]; counted {
+				row.Records = n
 			}
-			row.Partitions, row.Records, ids = t.Partitions, n, append(ids, t.ID)
 		}
 		rows, names = append(rows, row), append(names, name)
 		if records >= 0 && row.Records >= 0 {
@@ -127,57 +125,35 @@ func (p Plan) deleted(rows []admin.Result, noun string) Report {
 	return did(rows, "Deleted %s.", named(noun, namesOf(rows)))
 }
 
-func topicNamed(ctx context.Context, a *admin.Client, name string) (admin.TopicHealth, error) {
-	found, err := a.TopicsHealth(ctx, name)
-	if err != nil || len(found) != 1 {
-		return admin.TopicHealth{}, cmp.Or(err, invalid("%q is not a topic name", name))
-	}
-	return found[0], nil
-}
-
-// topicLookup holds the result of one request for many topics.
-type topicLookup struct {
-	a     *admin.Client
-	found map[string]admin.TopicHealth
-}
-
-func lookupTopics(ctx context.Context, a *admin.Client, names []string) topicLookup {
-	l := topicLookup{a, map[string]admin.TopicHealth{}}
-	if len(names) > 1 {
-		found, _ := a.TopicsHealth(ctx, names...) // named reports each topic's own error
-		for _, t := range found {
-			l.found[t.Topic.Topic] = t
+// topicIDs returns the IDs of topics by name, or the error of the first one that it cannot look up.
+func topicIDs(ctx context.Context, a *admin.Client, names ...string) (map[string]string, error) {
+	found, failed := a.LookupTopics(ctx, names...)
+	ids := map[string]string{}
+	for _, name := range names {
+		if failed[name] != nil {
+			return nil, failed[name]
 		}
+		ids[name] = found[name].ID
 	}
-	return l
+	return ids, nil
 }
 
-// named is like topicNamed, but sends a request only for a topic that the lookup did not find.
-func (l topicLookup) named(ctx context.Context, name string) (admin.TopicHealth, error) {
-	if t, ok := l.found[name]; ok {
-		return t, nil
-	}
-	return topicNamed(ctx, l.a, name)
-}
-
-// checkTopicID requires a topic to be the one of a preview.
-func checkTopicID(ctx context.Context, a *admin.Client, name, id string) error {
-	return topicLookup{a: a}.checkID(ctx, name, id)
-}
-
-// checkID is checkTopicID for a topic of the lookup.
-func (l topicLookup) checkID(ctx context.Context, name, id string) error {
-	t, err := l.named(ctx, name)
-	if err == nil && t.ID != id {
-		return fmt.Errorf("%w: topic %s was deleted and created again", ErrStale, name)
+// checkTopicIDs requires topics to be those of a preview.
+func checkTopicIDs(ctx context.Context, a *admin.Client, previewed map[string]string, names ...string) error {
+	ids, err := topicIDs(ctx, a, names...)
+	for name, id := range ids {
+		if id != previewed[name] {
+			return fmt.Errorf("%w: topic %s was deleted and created again", ErrStale, name)
+		}
 	}
 	return err
 }
 
-// countRecords returns the number of offsets in each topic that has leaders. It returns none if any is unknown.
-func (l topicLookup) countRecords(ctx context.Context) map[string]int64 {
+// countRecords returns the number of offsets in each topic. That is missing or -1 if a partition does not report its
+// own, since a broken topic must remain deletable.
+func countRecords(ctx context.Context, a *admin.Client, topics map[string]admin.TopicHealth) map[string]int64 {
 	var online []string
-	for name, t := range l.found {
+	for name, t := range topics {
 		if t.Offline == 0 {
 			online = append(online, name)
 		}
@@ -185,34 +161,14 @@ func (l topicLookup) countRecords(ctx context.Context) map[string]int64 {
 	if len(online) == 0 { // an empty list would select all topics
 		return nil
 	}
-	counts, _ := countOffsets(ctx, l.a, online...)
-	return counts
-}
-
-// countRecords returns the number of offsets in a topic, or -1. A broken topic must remain deletable.
-func countRecords(ctx context.Context, a *admin.Client, t admin.TopicHealth) int64 {
-	if t.Offline > 0 {
-		return -1
-	}
-	counts, ok := countOffsets(ctx, a, t.Topic.Topic)
-	if !ok {
-		return -1
-	}
-	return counts[t.Topic.Topic]
-}
-
-// countOffsets returns the number of offsets in each topic, unless a partition does not report its own.
-func countOffsets(ctx context.Context, a *admin.Client, topics ...string) (counts map[string]int64, ok bool) {
-	partitions, err := a.Partitions(ctx, topics...)
-	if err != nil {
-		return nil, false
-	}
-	counts = map[string]int64{}
+	partitions, _ := a.Partitions(ctx, online...)
+	counts := map[string]int64{}
 	for _, p := range partitions {
-		if p.Start < 0 || p.End < 0 {
-			return nil, false
+		if p.Start < 0 || p.End < 0 || counts[p.Topic] < 0 {
+			counts[p.Topic] = -1
+		} else {
+			counts[p.Topic] += p.End - p.Start
 		}
-		counts[p.Topic] += p.End - p.Start
 	}
-	return counts, true
+	return counts
 }

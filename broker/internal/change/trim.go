@@ -48,7 +48,7 @@ func (t Trim) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	known, err := topicNamed(ctx, a, topic)
+	ids, err := topicIDs(ctx, a, topic)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -62,7 +62,7 @@ func (t Trim) Plan(ctx context.Context, a *admin.Client) (Plan, error) {
 
 	var rows []trimmed
 	var kept int64
-	token := trimToken{known.ID, map[int32]int64{}}
+	token := trimToken{ids[topic], map[int32]int64{}}
 	for _, c := range cuts {
 		rows, kept = append(rows, trimmed{topic, c.Partition, c.Before, c.Before - c.Start}), kept+c.End-c.Before
 		token.Before[c.Partition] = c.Before
@@ -91,7 +91,7 @@ func (t Trim) Apply(ctx context.Context, a *admin.Client, token string) (Report,
 	if err != nil || json.Unmarshal([]byte(token), &planned) != nil || len(planned.Before) == 0 {
 		return Report{}, errToken
 	}
-	if err := checkTopicID(ctx, a, topic, planned.TopicID); err != nil {
+	if err := checkTopicIDs(ctx, a, map[string]string{topic: planned.TopicID}, topic); err != nil {
 		return Report{}, err
 	}
 	cuts, err := a.CheckTrim(ctx, topic, planned.Before)
