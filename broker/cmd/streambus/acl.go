@@ -200,6 +200,7 @@ func aclDelete(r *remote) *cobra.Command {
 		return r.carryOut(ctx, c, a, change.DeleteACLs(filters))
 	})
 	u.flags(c)
+	ifExistsFlag(c, "no ACL matches")
 	r.yesFlag(c)
 	return c
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -19,6 +20,7 @@ type formCase struct {
 	command, stdin         string
 	want                   string // texts that both show
 	fails                  bool
+	nothing                bool // matches, so the command fails without --if-exists
 }
 
 var formCases = []formCase{
@@ -39,17 +41,21 @@ var formCases = []formCase{
 	{form: "reset-offsets", subjects: "group|billing", fields: "to| end |topics|orders-1, orders-2\norders: 3 4",
 		command: "group|reset-offsets|billing |--to| end |--topic|orders-1, orders-2|--topic|orders: 3 4|--execute", want: "Reset 4 offsets|billing orders 1 - 1 0"},
 	{form: "delete-offsets", subjects: "group|billing", fields: "topics|jobs |confirm|billing",
-		command: "group|delete-offsets|billing|--topic|jobs |-y", want: "Nothing was deleted"},
+		command: "group|delete-offsets|billing|--topic|jobs |-y", want: "Nothing was deleted", nothing: true},
 	{form: "delete-offsets", subjects: "group|billing", fields: "topics|orders:1 9|confirm|billing ",
 		command: "group|delete-offsets| billing|--topic|orders:1 9|-y", want: "Deleted 1 committed offset"},
 	{form: "delete-group", subjects: "group|billing", fields: "confirm| billing", command: "group|delete| billing|-y", want: "with 4 committed offsets"},
 	{form: "redrive", subjects: "group|jobs", fields: "topic|jobs |letters| 0:0 0:2",
 		command: "group|redrive|jobs |--topic|jobs |--letters| 0:0 0:2", want: "Redrove 2 jobs|1 pending dead letter left"},
+	{form: "redrive", subjects: "group|jobs", fields: "letters|0:9", command: "group|redrive|jobs|--letters|0:9",
+		want: "Nothing was redriven", nothing: true},
+	{form: "redrive", subjects: "group|jobs", command: "group|redrive|jobs", want: "Redrove 1 job"},
+	{form: "redrive", subjects: "group|jobs", command: "group|redrive|jobs", want: "Nothing was redriven"},
 
 	{form: "trim-topic", subjects: "topic|orders", fields: "before|1|confirm|orders", command: "topic|trim|orders|--before|1|-y",
 		want: "nothing was deleted|orders-0 (end offset 0)", fails: true},
 	{form: "trim-topic", subjects: "topic|orders", fields: "before|-7d |confirm|orders", command: "topic|trim|orders|--before|-7d |-y",
-		want: "Nothing was deleted"},
+		want: "Nothing was deleted", nothing: true},
 	{form: "trim-topic", subjects: "topic|orders", fields: "before| end|partitions|1 2|confirm|orders",
 		command: "topic|trim|orders:1 2|--before| end|-y", want: "Deleted 1 record in 2 partitions|orders 1 1 1"},
 	{form: "trim-topic", subjects: "topic|latest", fields: "before|end|confirm|latest", command: "topic|trim|latest|--before|end|-y",
@@ -60,7 +66,7 @@ var formCases = []formCase{
 		command: "schema|register|pay-value |-|--type|avro", want: "pay-value 1 1 AVRO"},
 	{form: "check", fields: `subject|pay-value |schema|"int"`, stdin: `"int"`, command: "schema|check|pay-value |-|--type|avro",
 		want: "not compatible", fails: true},
-	{form: "check", fields: `subject|pya-value|schema|"int"`, stdin: `"int"`, command: "schema|check|pya-value|-|--type|avro", want: "No such subject"},
+	{form: "check", fields: `subject|pya-value|schema|"int"`, stdin: `"int"`, command: "schema|check|pya-value|-|--type|avro", want: "No such subject", nothing: true},
 	{form: "delete-schema", subjects: "subject|pay-value", fields: "version| 1 |permanent|on|confirm|pay-value",
 		command: "schema|delete|pay-value |--version| 1 |--permanent|-y", want: "Deleted 1 version of pay-value permanently"},
 
@@ -78,6 +84,8 @@ var formCases = []formCase{
 		command: "acl|create|--allow|root|--operation|read|--topic|sales|--host|nonsense", want: "is not an IP address"},
 	{form: "delete-acl", subjects: "principal|User:svc:billing|permission|allow|operation|read|resource|topic|name|sales|pattern|literal|host|*",
 		command: "acl|delete|--allow|svc:billing |--topic| sales|-y", want: "Deleted 1 ACL"},
+	{form: "delete-acl", subjects: "principal|User:nobody|permission|allow|operation|read|resource|topic|name|sales|pattern|literal|host|*",
+		command: "acl|delete|--allow|nobody|-y", want: "no ACL matches", nothing: true},
 	{form: "delete-user", subjects: "user|root", fields: "confirm|root", command: "user|delete|root |-y", want: "last super user|3 ACLs still name"},
 
 	{form: "set-quota", fields: "client-id| app |value| 0.5 kB/s", command: "cluster|quotas|set|--client-id| app |producer_byte_rate = 0.5 kB/s",
@@ -85,7 +93,7 @@ var formCases = []formCase{
 	{form: "remove-quota", subjects: "entity|client-id=app|key|producer_byte_rate", command: "cluster|quotas|remove|--client-id|app |producer_byte_rate",
 		want: "500 removed"},
 	{form: "remove-quota", subjects: "entity|client-id=app|key|producer_byte_rate", command: "cluster|quotas|remove|--client-id|app|producer_byte_rate",
-		want: "Nothing was removed"},
+		want: "Nothing was removed", nothing: true},
 }
 
 // Every form and its command, each on a broker of its own, show the same results and leave the same state.
@@ -107,6 +115,12 @@ func TestFormsMatchTheirCommands(t *testing.T) {
 
 	for _, c := range formCases {
 		page := c.submit(byForm)
+		if c.nothing {
+			if _, err := runCommand(byCommand, c.command, c.stdin); !errors.Is(err, errNothingMatched) || exitCode(err) != exitFailure {
+				t.Errorf("%s: %v", c.command, err)
+			}
+			c.command += "|--if-exists"
+		}
 		printed, err := runCommand(byCommand, c.command, c.stdin)
 		if (err != nil) != c.fails {
 			t.Fatalf("%s: %v\n%s", c.command, err, printed)

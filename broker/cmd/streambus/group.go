@@ -147,6 +147,7 @@ func groupDeleteOffsets(r *remote) *cobra.Command {
 		return r.carryOut(ctx, c, a, change.DeleteOffsets{Group: args[0], Topics: topics})
 	})
 	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` whose offsets to delete; repeatable")
+	ifExistsFlag(c, "the group has no such offset")
 	r.yesFlag(c)
 	return c
 }

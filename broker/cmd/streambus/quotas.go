@@ -105,6 +105,7 @@ A less specific quota may apply afterwards. A quota that was not set is shown as
 		return change.RemoveQuotas(ctx, a, of, args, dry)
 	})
 	entityFlags(c)
+	ifExistsFlag(c, "none of the quotas is set")
 	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }

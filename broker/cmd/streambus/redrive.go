@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,9 +22,9 @@ If a letter has no copy of its job, the command reads the original record. Each 
 attempts, and every group that consumes the topic sees it again.
 
 Once a job is acknowledged, the command notes its letter in the topic DEAD-LETTER-TOPIC.redriven, which it creates. Later
-runs skip that letter. A letter that cannot be redriven stays pending, and the command exits with 1 after the others. If
-it is killed, some jobs may be produced twice, and the next run may wait for a minute. Runs at the same time take turns,
-and produce each job once.
+runs skip that letter. A letter that cannot be redriven stays pending, and the command exits with 1 after the others. It
+also does if flags select letters and none matches. If it is killed, the next run may wait for a minute, and skips the
+jobs that were produced. Runs at the same time take turns, and produce each job once.
 
 The command warns, also with --dry-run, if a job's topic is compacted, or if its key now belongs to another partition.
 
@@ -37,6 +38,7 @@ and CREATE, READ and WRITE on the .redriven topic.
   streambus group redrive workers --letters 0:17,0:20-25  # only these, as the dry run names them
   streambus group redrive workers --from @-2h --where 'key:customer-7' --max 100`,
 	}
+	ifExists := ifExistsFlag(c, "no pending letter matches the flags")
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
 		o.Group = args[0]
 		if o.From, err = admin.ParsePosition(from, time.Now()); err != nil {
@@ -47,6 +49,9 @@ and CREATE, READ and WRITE on the .redriven topic.
 		}
 		if o.Filter, err = recordFilter(where); err != nil {
 			return fmt.Errorf("%w: --where: %w", errUsage, err)
+		}
+		if !slices.ContainsFunc([]string{"topic", "from", "letters", "where", "dead-letter-topic"}, c.Flags().Changed) {
+			*ifExists = true // nothing was selected, and a queue without dead letters is healthy
 		}
 		shown := time.Now()
 		o.Progress = func(n int) {

@@ -19,7 +19,8 @@ func reporting(r *remote, f func(ctx context.Context, a *admin.Client, args []st
 	})
 }
 
-// printReport prints warnings and rows, including those that come with an error, and returns that error.
+// printReport prints warnings and rows, including those that come with an error, and returns that error. For a
+// command with ifExistsFlag, it is an error too if nothing matched.
 func (r *remote) printReport(c *cobra.Command, report change.Report, err error) error {
 	printWarnings(c, report.Warnings...)
 	if err != nil && report.Len() == 0 {
@@ -27,8 +28,20 @@ func (r *remote) printReport(c *cobra.Command, report change.Report, err error) 
 	}
 	if report.Nothing && err == nil {
 		fmt.Fprintln(messages(c), report.Summary)
+		if f := c.Flags().Lookup(ifExistsName); f != nil && f.Value.String() == "false" {
+			err = errNothingMatched
+		}
 	}
 	return errors.Join(printTable(c, r.format, report.Rows), err)
+}
+
+const ifExistsName = "if-exists"
+
+var errNothingMatched = errors.New("nothing matched; pass --if-exists if that is expected")
+
+// ifExistsFlag adds the flag without which a command fails if its selection matches nothing.
+func ifExistsFlag(c *cobra.Command, condition string) *bool {
+	return c.Flags().Bool(ifExistsName, false, "succeed if "+condition)
 }
 
 // printSummarized is printReport with the summary, for a change whose rows do not show its totals.

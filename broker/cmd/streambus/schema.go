@@ -127,13 +127,14 @@ changes nothing. The registry refuses a schema that violates the subject's compa
 func schemaCheck(r *remote) *cobra.Command {
 	var file schemaFile
 	var version versionFlag
+	var ifExists *bool
 	c := &cobra.Command{
 		Use: "check SUBJECT FILE", Short: "Check whether a schema can be registered, without registering it", Args: cobra.ExactArgs(2),
 		Long: `Check a schema against a subject's compatibility level. If it is incompatible, the command prints one line per conflict,
 with the place in the schema and a remedy, and exits with code 1. Run it in a build pipeline before producers are deployed.
 
-A subject that does not exist accepts any valid schema as its first version, so the command says that nothing was compared,
-and exits with 0. To fail on a misspelled subject, test "subject_exists" in the output of --format json.
+It also exits with 1 if the subject does not exist, since nothing was compared. Pass --if-exists where the schema may be the
+subject's first version.
 ` + schemaFileHelp,
 		Example: `  streambus schema check orders-value order.avsc
   streambus schema check orders-value order.avsc --version 1`,
@@ -159,11 +160,15 @@ and exits with 0. To fail on a misspelled subject, test "subject_exists" in the 
 			if reasons != nil {
 				return fmt.Errorf("%s is not compatible with %s", args[1], args[0])
 			}
+			if isNew && !*ifExists {
+				return errNothingMatched
+			}
 			return err
 		}),
 	}
 	file.flags(c)
 	c.Flags().Var(&version, "version", "check against this version only (default: those that the compatibility level covers)")
+	ifExists = ifExistsFlag(c, "the subject does not exist")
 	return c
 }
 

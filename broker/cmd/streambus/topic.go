@@ -127,15 +127,14 @@ func alterSettings(ctx context.Context, a *admin.Client, of admin.Resource, set,
 }
 
 func topicDelete(r *remote) *cobra.Command {
-	var ifExists bool
 	c := &cobra.Command{
 		Use: "delete TOPIC...", Short: "Delete topics and all their records", Args: cobra.MinimumNArgs(1),
 		Example: "  streambus topic delete orders --yes",
 	}
+	ifExists := ifExistsFlag(c, "the topic does not exist")
 	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
-		return r.carryOut(ctx, c, a, change.DeleteTopics{Names: args, IfExists: ifExists})
+		return r.carryOut(ctx, c, a, change.DeleteTopics{Names: args, IfExists: *ifExists})
 	})
-	c.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if the topic does not exist")
 	r.yesFlag(c)
 	return c
 }
@@ -191,6 +190,7 @@ include transaction markers and compacted records.
 		return r.carryOut(ctx, c, a, change.Trim{Target: args[0], Before: before})
 	})
 	c.Flags().StringVar(&before, "before", "", "first `POSITION` to keep")
+	ifExistsFlag(c, "no record is before the position")
 	r.yesFlag(c)
 	return c
 }
