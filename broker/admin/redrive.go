@@ -131,6 +131,7 @@ type redriver struct {
 	placements map[string]*keyPlacement // by topic
 	warned     map[string]bool
 	waited     bool
+	uncertain  bool // a job that was not acknowledged may have been produced
 
 	chunk []*deadLetter
 	bytes int // of chunk
@@ -299,7 +300,7 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 		}
 	}
 	if claims { // even after an interrupt
-		noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done, err == nil)
+		noted := r.receipts.write(context.WithoutCancel(ctx), r.o.Group, done, !r.uncertain)
 		if noted != nil && len(done) > 0 {
 			err = errors.Join(err, fmt.Errorf("%d jobs are produced, but their letters count as pending until the next redrive: %w",
 				len(done), noted))
@@ -433,6 +434,10 @@ func (r *redriver) send(ctx context.Context, letters []*deadLetter, compression 
 		l.Status = StatusRedriven
 	}
 	if err != nil { // it may still hold records, and its sequence numbers are uncertain
+		rejected := refused(err) || IsDenied(err)
+		r.uncertain = r.uncertain || !rejected || slices.ContainsFunc(s.queues, func(q partitionQueue) bool {
+			return q.sealed != nil && q.ambiguous
+		})
 		s.client.Close()
 		delete(r.senders, key)
 		return rest, r.c.explain(what, err)
