@@ -27,7 +27,8 @@ const nonceFormat = "%d %s %d" // broker, process, serial number
 func (n *Nonces) Issue(broker int32) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.issued++; n.issued == 1 {
+	n.issued++
+	if n.issued == 1 {
 		n.process = rand.Text()
 	}
 	return fmt.Sprintf(nonceFormat, broker, n.process, n.issued)
