@@ -68,13 +68,13 @@ func (w *watermarks) load() {
 
 	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
 	for _, entry := range w.written {
-		switch {
-		case entry.Log&watermark.Suspect != 0:
-			w.suspects.add(entry.Log &^ watermark.Suspect)
-		case entry.Log&watermark.Holding != 0:
-			w.lostHeld.add(entry.Log &^ watermark.Holding)
+		switch mark, id, ok := entry.Mark(); {
+		case !ok:
+			w.loaded[id] = entry
+		case mark == watermark.Holding:
+			w.lostHeld.add(id)
 		default:
-			w.loaded[entry.Log] = entry
+			w.suspects.add(id)
 		}
 	}
 }
@@ -216,20 +216,20 @@ func (w *watermarks) collect() (all []watermark.Entry, holding []*Log) {
 		all = slices.Concat(all, w.marks(&w.suspects, watermark.Suspect), w.marks(&w.lostHeld, watermark.Holding))
 	}
 	for _, l := range holding {
-		all = append(all, watermark.Entry{Log: l.id | watermark.Holding})
+		all = append(all, watermark.Holding.On(l.id))
 	}
-	slices.SortFunc(all, func(a, b watermark.Entry) int { return cmp.Compare(a.Log, b.Log) })
+	slices.SortFunc(all, func(a, b watermark.Entry) int { return cmp.Or(cmp.Compare(a.Log, b.Log), cmp.Compare(a.High, b.High)) })
 	return slices.Compact(all), holding
 }
 
-// marks returns the checkpoint's entries of one kind, for the logs of a set that exist.
-func (w *watermarks) marks(logs *logSet, kind uint64) (entries []watermark.Entry) {
+// marks returns the checkpoint's entries that put a mark on the logs of a set that exist.
+func (w *watermarks) marks(logs *logSet, mark watermark.Mark) (entries []watermark.Entry) {
 	c, all := w.e.catalog, logs.all()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range all {
 		if _, exists := c.known[id]; exists {
-			entries = append(entries, watermark.Entry{Log: id | kind})
+			entries = append(entries, mark.On(id))
 		}
 	}
 	return entries

@@ -7,9 +7,8 @@
 //	 8  4  crc     CRC-32C of bytes [12, end)
 //	12  …  an entry, 20 bytes:  0 8 log id · 8 8 high watermark · 16 4 leader epoch of the last record below it
 //
-// An entry whose log id has the top bit set marks that log as suspect, and its other fields are 0. Older releases drop it
-// as the entry of a deleted log. The next bit makes an entry of the same form, which marks a log whose unflushed records may
-// count towards a commit.
+// An entry whose log id has the top bit set says that the log may have lost its tail. In place of the high watermark it has the
+// reason, a Mark, and its epoch is 0. A release that knows no reasons takes every such log for suspect, which is the safe reading.
 //
 // It is only a lower bound. If it is missing, corrupt or stale, records are hidden until the ISR confirms them again.
 package watermark
@@ -32,11 +31,26 @@ const (
 	// MaxBytes bounds the file, at three million logs.
 	MaxBytes = 64 << 20
 
-	// Suspect is the bit of Entry.Log that marks a log which may have lost its tail.
-	Suspect = 1 << 63
-	// Holding is the bit of Entry.Log that marks a log which may have reported unflushed records as held.
-	Holding = 1 << 62
+	// markBit is the bit of Entry.Log that makes the entry a Mark.
+	markBit = 1 << 63
 )
+
+// Mark is a reason why a log may lack records at its end.
+type Mark int64
+
+// The marks.
+const (
+	Suspect Mark = 0 // it may have lost flushed records
+	Holding Mark = 1 // it may have reported unflushed records as held
+)
+
+// On returns the entry that puts the mark on a log.
+func (m Mark) On(log uint64) Entry { return Entry{Log: log | markBit, High: batch.Offset(m)} }
+
+// Mark is the inverse of Mark.On. ok is false for the entry of a high watermark.
+func (e Entry) Mark() (m Mark, log uint64, ok bool) {
+	return Mark(e.High), e.Log &^ markBit, e.Log&markBit != 0
+}
 
 // ErrCorrupt means that the bytes are not a high watermark checkpoint.
 var ErrCorrupt = errors.New("corrupt high watermark checkpoint")

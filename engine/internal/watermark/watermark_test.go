@@ -66,3 +66,17 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Release 0.9 takes every entry with the top bit for a suspect log. After a rollback, a crashed replica that held records must
+// not lead on its own word, so the Holding mark has to read that way there.
+func TestEveryMarkHasTheTopBitAndTheLogID(t *testing.T) {
+	for _, mark := range []Mark{Suspect, Holding} {
+		entry := mark.On(7)
+		if got, log, ok := entry.Mark(); entry.Log != 1<<63|7 || got != mark || log != 7 || !ok {
+			t.Errorf("mark %d is stored as %+v, and read as mark %d on log %d, %v", mark, entry, got, log, ok)
+		}
+	}
+	if _, log, ok := (Entry{Log: 7, High: 1}).Mark(); ok || log != 7 {
+		t.Errorf("a high watermark of 1 is read as a mark on log %d", log)
+	}
+}
