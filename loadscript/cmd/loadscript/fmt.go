@@ -143,9 +143,6 @@ func format(name string, src []byte) ([]byte, script.Errors) {
 	lines := strings.Split(string(src), "\n")
 	refuse := func(line int, why string) script.Errors {
 		line = min(max(line, 1), len(lines))
-		if strings.Contains(string(src), "\n\t") {
-			why += "; indent with spaces instead of tabs"
-		}
 		return script.Errors{{Pos: plan.Pos{File: name, Line: line, Column: 1}, Width: 1,
 			Source: strings.TrimSuffix(lines[line-1], "\r"), Message: "not formatted: " + why}}
 	}
@@ -154,7 +151,7 @@ func format(name string, src []byte) ([]byte, script.Errors) {
 	if !strings.HasSuffix(name, ".star") && json.Valid(src) {
 		return nil, refuse(1, "this is JSON, not a script")
 	}
-	file, err := build.ParseDefault(name, src)
+	file, err := build.ParseDefault(name, script.IndentWithSpaces(src)) // buildifier takes no tab for indentation
 	if err != nil {
 		where, _ := errors.AsType[build.ParseError](err)
 		return nil, refuse(where.Pos.Line, "the syntax is valid, but the formatter does not support it")

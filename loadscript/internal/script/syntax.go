@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"fmt"
 
 	"go.starlark.net/syntax"
@@ -16,6 +17,38 @@ func CheckSyntax(name string, text []byte) error {
 		return s.diags.found
 	}
 	return nil
+}
+
+// IndentWithSpaces replaces the tabs that indent a valid script by the spaces that they stand for. It keeps those in strings.
+func IndentWithSpaces(text []byte) []byte {
+	file, err := dialect.Parse("", text, 0)
+	if err != nil {
+		return text
+	}
+	inString := map[int]bool{} // by line number
+	syntax.Walk(file, func(n syntax.Node) bool {
+		if literal, ok := n.(*syntax.Literal); ok {
+			start, end := literal.Span()
+			for line := start.Line + 1; line <= end.Line; line++ {
+				inString[int(line)] = true
+			}
+		}
+		return true
+	})
+
+	const tabStop = 8 // as in the interpreter's scanner
+	var out []byte
+	for i, line := range bytes.SplitAfter(text, []byte("\n")) {
+		width := 0
+		for !inString[i+1] && len(line) > 0 && (line[0] == ' ' || line[0] == '\t') {
+			if line[0] == '\t' {
+				width += tabStop - 1 - width%tabStop
+			}
+			width, line = width+1, line[1:]
+		}
+		out = append(append(out, bytes.Repeat([]byte(" "), width)...), line...)
+	}
+	return out
 }
 
 // SameProgram reports whether the interpreter's parser reads both texts as the same program, apart from their layout,
