@@ -252,6 +252,8 @@ type Value struct {
 	PerScenario int64 `json:"-"`
 	// Samples marks a pool of random values, whose order means nothing.
 	Samples bool `json:"samples,omitempty"`
+	// Markup is MarkupXML or MarkupCSV for a template from a file with that extension. Its values are then escaped.
+	Markup string `json:"markup,omitempty"`
 	// Letters restricts bytes to the letters A to Z.
 	Letters bool `json:"letters,omitempty"`
 	// Offset moves the time of gen.now.
@@ -259,6 +261,12 @@ type Value struct {
 	// Key is the distribution of a numbered key.
 	Key *Key `json:"key,omitempty"`
 }
+
+// The values of Value.Markup.
+const (
+	MarkupXML = "xml"
+	MarkupCSV = "csv"
+)
 
 // Schema is the schema of a key or value.
 type Schema struct {

@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"math"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,6 +115,9 @@ func trimFinalNewline(text string) string {
 	return strings.TrimSuffix(text, "\n")
 }
 
+// markups gives the kind of a template by its file's extension.
+var markups = map[string]string{".xml": plan.MarkupXML, ".csv": plan.MarkupCSV}
+
 func buildTemplate(c *call) (any, error) {
 	text, param := templateText(c)
 	if len(c.problems) > 0 {
@@ -121,6 +125,9 @@ func buildTemplate(c *call) (any, error) {
 	}
 	values := arg[[]plan.Field](c, "values")
 	v := plan.Value{Kind: plan.ValueTemplate}
+	if param == "file" {
+		v.Markup = markups[strings.ToLower(path.Ext(arg[string](c, "file")))]
+	}
 	var out strings.Builder
 	used := map[string]int{}
 	for rest := text; ; {

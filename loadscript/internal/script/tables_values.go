@@ -41,7 +41,8 @@ var valueTables = []*Builtin{
 	{
 		Name: "gen.template", Since: since, Max: 2, Returns: forValue, build: buildTemplate,
 		Doc: "Text with placeholders. {{name}} is replaced by the value of that name; {{seq}}, {{uuid}} and {{now}} are built in. " +
-			"If the text is a JSON object or array, a value inside one of its strings is escaped.",
+			"If the text is a JSON object or array, a value inside one of its strings is escaped. " +
+			"So is each value of a .xml or .csv file, except the text of a template inside XML, which is markup.",
 		Example: `gen.template("{{seq}},{{now}},{{country}}", {"country": gen.pick(["de", "fr", "jp"])})`,
 		Params: []Param{
 			{Name: "text", Type: optional(typeString), Default: starlark.None, Doc: "the template; None: read file", Example: `"{{seq}},{{now}}"`},

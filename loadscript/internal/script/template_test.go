@@ -61,6 +61,30 @@ func TestJSONTemplateEscapesInsideStrings(t *testing.T) {
 	}
 }
 
+func TestTemplateEscapesByItsExtension(t *testing.T) {
+	const x = `{"x": 'a,"<&]]>'}`
+	for _, c := range []struct{ file, text, values, want string }{
+		{"t.xml", `<a b="{{x}}">{{x}}</a>`, `{"x": '"<&'}`, `<a b="&#34;&lt;&amp;">&#34;&lt;&amp;</a>`},
+		{"t.XML", `<a><![CDATA[{{x}}]]>{{x}}</a>`, `{"x": "<]]>"}`, `<a><![CDATA[<]]]]><![CDATA[>]]>&lt;]]&gt;</a>`},
+		{"t.xml", `<a>{{x}}</a>`, `{"x": gen.pick([gen.template("<b>{{y}}</b>", {"y": "&"})])}`, `<a><b>&amp;</b></a>`},
+		{"t.xml", `<a>{{x}}</a>`, `{"x": gen.shared(gen.template("&{{y}}", {"y": gen.int(1, 1)}))}`, `<a>&amp;1</a>`},
+		{"t.csv", `{{seq}},{{x}},"q,{{x}}",n-{{x}},,5"`, x, `0,"a,""<&]]>","q,a,""<&]]>","n-a,""<&]]>",,5"`},
+		{"t.csv", "a;b\r\n{{x}};{{y}}", `{"x": "1,5", "y": "a;\nb"}`, "a;b\r\n1,5;\"a;\nb\""},
+		{"t.txt", `<a>{{x}},</a>`, x, `<a>a,"<&]]>,</a>`},
+	} {
+		s, err := evaluate(t, map[string]string{c.file: c.text}, "", `value = gen.template(file = "`+c.file+`", values = `+c.values+")")
+		if got := sampled(t, s, err, 1)[0]; got != "-|"+c.want {
+			t.Errorf("%s with %s gives %s, want %s", c.text, c.values, got, c.want)
+		}
+	}
+	for _, file := range []string{"t.xml", "t.csv"} {
+		s, err := evaluate(t, map[string]string{file: "{{x}}{{filler}},1"}, "", `value = gen.template(file = "`+file+`", size = 99, values = `+x+")")
+		if got := sampled(t, s, err, 1)[0][len("-|"):]; len(got) != 99 || !strings.HasSuffix(got, ",1") {
+			t.Errorf("%s is padded to %d bytes: %s", file, len(got), got)
+		}
+	}
+}
+
 func TestRelativeDates(t *testing.T) {
 	s, err := evaluate(t, nil, "", `value = [gen.now("%F", offset = "30d"), gen.now("%Y %T.%L", offset = "-29220d"), gen.now("%F")],
 		key = gen.now("%F", offset = timestamps.uniform("-2d", "-1d"))`)

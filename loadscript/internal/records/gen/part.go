@@ -121,7 +121,7 @@ func insideString(v plan.Value, p part) part {
 	if needsNoEscape(p) || (v.Is(plan.Unescaped) && !isUse(v)) {
 		return p
 	}
-	return &escaped{inner: p}
+	return &escaped{inner: p, escape: appendEscaped}
 }
 
 // needsNoEscape reports whether all the text of p can stand in a JSON string as it is.
@@ -572,23 +572,32 @@ func (p printable) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// escaped encodes its content for the inside of a JSON string.
+// escaped encodes its content for its place in JSON, XML or CSV.
 type escaped struct {
-	inner part
-	text  []byte
+	inner  part
+	escape func(dst, text []byte) []byte
+	// quoteIf lists the characters for which the content gets quotes around it.
+	quoteIf string
+	text    []byte
 }
 
 func (p *escaped) append(g *Values, dst []byte) []byte {
 	had := g.fillAt
 	g.fillAt = -1
 	p.text = p.inner.append(g, p.text[:0])
-	cut := g.fillAt
+	cut, quoted := g.fillAt, bytes.ContainsAny(p.text, p.quoteIf)
+	if quoted {
+		dst = append(dst, '"')
+	}
 	if cut >= 0 { // escaping moves the filler's position
-		dst = appendEscaped(dst, p.text[:cut])
+		dst = p.escape(dst, p.text[:cut])
 		g.fillAt = len(dst)
-		dst = appendEscaped(dst, p.text[cut:])
+		dst = p.escape(dst, p.text[cut:])
 	} else {
-		dst = appendEscaped(dst, p.text)
+		dst = p.escape(dst, p.text)
+	}
+	if quoted {
+		dst = append(dst, '"')
 	}
 	if had >= 0 {
 		g.fillAt = had

@@ -12,28 +12,42 @@ import (
 
 var placeholder = regexp.MustCompile(`\{\{(\d+)\}\}`)
 
-// template compiles text with placeholders. In a JSON template, it escapes the values that stand inside a string.
+// template compiles text with placeholders, and escapes the values as the kind of the text requires.
 func (c compiler) template(v plan.Value) (part, error) {
-	var l list
-	at, isJSON, inString := 0, isJSONTemplate(v.Text), false
-	for _, m := range placeholder.FindAllStringSubmatchIndex(v.Text, -1) {
-		i, err := strconv.Atoi(v.Text[m[2]:m[3]])
-		if err != nil || i >= len(v.List) {
-			return nil, fmt.Errorf("gen: the template refers to value %s of %d", v.Text[m[2]:m[3]], len(v.List))
+	switch v.Markup {
+	case plan.MarkupXML:
+		return c.xmlTemplate(v)
+	case plan.MarkupCSV:
+		return c.csvTemplate(v)
+	}
+	isJSON, inString := isJSONTemplate(v.Text), false
+	return fillPlaceholders(v.Text, v.List, func(before string, value plan.Value) (part, error) {
+		inner, err := c.plain(value)
+		inString = endsInString(before, inString)
+		if isJSON && inString {
+			inner = insideString(value, inner)
 		}
-		inner, err := c.plain(v.List[i])
+		return inner, err
+	})
+}
+
+// fillPlaceholders compiles text whose placeholders refer to values. compile gets each value with the text since the previous one.
+func fillPlaceholders(text string, values []plan.Value, compile func(before string, v plan.Value) (part, error)) (part, error) {
+	var l list
+	at := 0
+	for _, m := range placeholder.FindAllStringSubmatchIndex(text, -1) {
+		i, err := strconv.Atoi(text[m[2]:m[3]])
+		if err != nil || i >= len(values) {
+			return nil, fmt.Errorf("gen: the template refers to value %s of %d", text[m[2]:m[3]], len(values))
+		}
+		inner, err := compile(text[at:m[0]], values[i])
 		if err != nil {
 			return nil, err
 		}
-		before := v.Text[at:m[0]]
-		inString = endsInString(before, inString)
-		if isJSON && inString {
-			inner = insideString(v.List[i], inner)
-		}
-		l = append(l, literal(before), inner)
+		l = append(l, literal(text[at:m[0]]), inner)
 		at = m[1]
 	}
-	return join(append(l, literal(v.Text[at:]))), nil
+	return join(append(l, literal(text[at:]))), nil
 }
 
 // objectStart matches the start of a JSON object that has a member, also as the first item of an array.
