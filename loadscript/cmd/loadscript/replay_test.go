@@ -231,8 +231,8 @@ func TestFieldsEditsWhatItCanAndWarnsOfTheRest(t *testing.T) {
 		lines += kcatLine(0, "", []byte(value))
 	}
 	d.write("c", lines)
-	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"created": 0, "n.m": 1})`), plan.ExitPass,
-		`(?s)warning: "created" is missing in 1 of 4.*warning: no captured record has "n.m".*leaves 1 of 4.*warning: value.updated`)
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"created": 0, "n.m?": 1})`), plan.ExitPass,
+		`(?s)warning: "created" is missing in 1 of 4.*warning: no captured record has "n.m\?".*leaves 1 of 4.*warning: value.updated`)
 	values[0], values[1] = `{"created":0,"updated":"10:00:01"}`, `{"created":0,"updated":"10:00:02"}`
 	if got := c.records(); !slices.EqualFunc(got, values, func(r *kgo.Record, want string) bool { return string(r.Value) == want }) {
 		t.Errorf("the topic has %v", got)

@@ -142,8 +142,10 @@ func (a *Audit) Judge() (f Findings, err error) {
 		case nulls > 0 && misses == 0:
 			// The change events of inserts have no before.name, because before is null.
 			f.Warnings = append(f.Warnings, fmt.Sprintf("%q replaces nothing, because it leads to a null in every record", rule.Name))
-		case rule.Edit:
+		case rule.Edit && rule.Optional:
 			f.Warnings = append(f.Warnings, fmt.Sprintf("no captured record has %q, so it replaces nothing: check the path", rule.Name))
+		case rule.Edit:
+			return f, fmt.Errorf("no captured record has %q: correct the path, or write %q if that is expected", rule.Name, rule.Name+"?")
 		case a.firstSkip != nil:
 			return f, fmt.Errorf("no record that can be masked has %q; %w", rule.Name, a.firstSkip)
 		default:

@@ -45,9 +45,10 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 		// want is a pattern for a rule that hides data, and edit for one that does not, if that differs.
 		want, edit string
 	}{
-		"a wrong path": {"value.c", people, `^refused: no captured record has "value.c"`, `^warnings .no captured record has`},
-		"undecodable":  {"", append(numbered(0, 1, "Real"), people...), `^refused: .*not a JSON`, `leaves 1 of 101 records`},
-		"embedded":     {"value.a.b", []string{`{"a":{"b":1}}`, `{"a":"[Real]"}`}, `^refused: .*inside a string`, `missing in 1 of 2`},
+		"a wrong path":     {"value.c", people, `^refused: no captured record has "value.c"`, ""},
+		"an optional path": {"value.c?", people, `^refused: no captured record has`, `^warnings .no captured record has`},
+		"undecodable":      {"", append(numbered(0, 1, "Real"), people...), `^refused: .*not a JSON`, `leaves 1 of 101 records`},
+		"embedded":         {"value.a.b", []string{`{"a":{"b":1}}`, `{"a":"[Real]"}`}, `^refused: .*inside a string`, `missing in 1 of 2`},
 		"renamed": {"", append(numbered(0, 2, `{"who":"Real#"}|k`), people...),
 			`"value.a" is missing in 2 of 102 records.*: key, value.b, value.who$`, `missing in 2 of 102 records[^]]*\]; $`},
 		"optional": {"value.a?", append(numbered(0, 2, `{}`), people...), `^warnings \[\]`, ""},

@@ -25,7 +25,7 @@ type Rule struct {
 	Optional bool
 	// AllowCopies accepts that an original remains elsewhere in its record.
 	AllowCopies bool
-	// Edit says that the rule hides nothing, so an Audit warns where it would otherwise fail.
+	// Edit says that the rule hides nothing, so an Audit only warns of copies and of undecodable values.
 	Edit bool
 	// KeepsShape says that a pseudonym has letters, digits and punctuation where its original has them.
 	KeepsShape bool
