@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -147,14 +146,10 @@ func diagnostics(problems []plan.Problem) script.Errors {
 	return list
 }
 
-// startCluster starts the run's cluster, with its logs in the results directory.
+// startCluster starts the run's cluster.
 func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progress *output.Progress) (*cluster.Cluster, error) {
-	dir := opts.Out
-	if dir == "" {
-		dir = os.TempDir()
-	}
 	o.Config = append(o.Config, fmt.Sprint("log.retention.check.interval.ms=", plan.RetentionCheckInterval.Milliseconds()))
-	o.Log, o.Binary = filepath.Join(dir, brokerLog), opts.Streambus
+	o.Binary = opts.Streambus
 	c, err := cluster.Start(ctx, o)
 	if err != nil {
 		return nil, err

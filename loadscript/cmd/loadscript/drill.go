@@ -200,6 +200,9 @@ func (f *drillFlags) use(ctx context.Context, o *runner.Options, dir string) (do
 			return nil, err
 		}
 	}
+	if err := output.CheckReplaceable(dir, drill.LogFile); err != nil {
+		return nil, err
+	}
 	log, err := os.OpenFile(filepath.Join(dir, drill.LogFile), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err

@@ -6,11 +6,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -47,7 +50,7 @@ func TestRunPlanWithEmbeddedBroker(t *testing.T) {
 func TestOnlyARunThatBeginsReplacesTheBrokerLog(t *testing.T) {
 	opts := runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(), Quiet: true, Stdout: t.Output(), Stderr: t.Output()}
 	path := filepath.Join(opts.Out, brokerLog)
-	if err := os.WriteFile(path, []byte("earlier run"), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(cluster.LogHeader+"earlier run"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	refused := tinyPlan()
@@ -56,9 +59,34 @@ func TestOnlyARunThatBeginsReplacesTheBrokerLog(t *testing.T) {
 	for _, p := range []*plan.Plan{refused, tinyPlan()} {
 		code := runPlan(t.Context(), p, opts)
 		log, err := os.ReadFile(path)
-		kept := string(log) == "earlier run"
+		kept := string(log) == cluster.LogHeader+"earlier run"
 		if err != nil || code.Refusal() != (p == refused) || kept != (p == refused) || exists(path+earlierSuffix) {
 			t.Errorf("exit code %d, and the log is %q, %v", code, log, err)
+		}
+	}
+}
+
+func TestARunKeepsTheUsersFilesInAUsedDirectory(t *testing.T) {
+	opts := runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(), Quiet: true, Stdout: io.Discard, Stderr: t.Output()}
+	if code := runPlan(t.Context(), tinyPlan(), opts); code.Refusal() {
+		t.Fatalf("exit code %d", code)
+	}
+	files, err := os.ReadDir(opts.Out)
+	if err != nil || len(files) != 8 {
+		t.Fatalf("the run wrote %v, %v", files, err)
+	}
+	for _, file := range files {
+		path := filepath.Join(opts.Out, file.Name())
+		own, err := os.ReadFile(path)
+		if err = errors.Join(err, os.WriteFile(path, []byte(`{"run_id": "mine"}`), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		code := runPlan(t.Context(), tinyPlan(), opts)
+		if got, _ := os.ReadFile(path); string(got) != `{"run_id": "mine"}` || code.Refusal() == (file.Name() == brokerLog) {
+			t.Errorf("exit code %d, and %s has %.40q", code, file.Name(), got)
+		}
+		if err := os.WriteFile(path, own, 0o644); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

@@ -71,6 +71,9 @@ func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) (c
 	sides := m.sides
 	if len(sides) == 0 {
 		sides = []side{{"", opts.Streambus}}
+	} else if err := output.CheckReplaceable(opts.Out, comparePage); err != nil {
+		output.Printf(opts.Stderr, "loadscript: results directory %s: %v\n", opts.Out, err)
+		return plan.ExitConfig
 	}
 	finish := opts.LiveReport.Repeat(m.repeat * len(sides))
 	defer func() { finish(code) }()
@@ -130,9 +133,7 @@ func (m *repeatFlags) removeEarlierResults(root string) error {
 		errs = append(errs, removeEarlierRuns(filepath.Join(root, s.name)))
 	}
 	if len(m.sides) > 0 {
-		if err := os.Remove(filepath.Join(root, comparePage)); !errors.Is(err, os.ErrNotExist) {
-			errs = append(errs, err)
-		}
+		errs = append(errs, output.RemoveOwn(root, comparePage))
 	}
 	return errors.Join(errs...)
 }

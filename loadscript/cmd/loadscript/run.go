@@ -60,9 +60,6 @@ type runOptions struct {
 	Unreachable        error
 }
 
-// brokerLog is the embedded broker's log file in the results directory.
-const brokerLog = "broker.log"
-
 // runPlan runs the plan and returns the exit code. If a signal cancels ctx, it still reports the partial results.
 func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 	res, code := measure(ctx, p, opts)
@@ -122,7 +119,14 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	var c *cluster.Cluster
 	if len(opts.Brokers) == 0 {
 		preflight = append(preflight, checkDataDir(p, own, progress.Note)...)
-		out.earlierLogs = setAsideLogs(opts.Out, own.Nodes)
+		if own.Log, err = chooseLog(opts.Out, own.Nodes); err != nil {
+			output.Printf(opts.Stderr, "loadscript: %v\n", err)
+			return nil, plan.ExitConfig
+		}
+		if filepath.Base(own.Log) != brokerLog {
+			progress.Note("the broker logs to " + own.Log + ", because " + brokerLog + " may be your own")
+		}
+		out.earlierLogs = setAsideLogs(own.Log, own.Nodes)
 		defer out.earlierLogs.restore() // after the brokers have stopped
 		if c, err = startCluster(ctx, own, opts, progress); err != nil {
 			if ctx.Err() != nil {

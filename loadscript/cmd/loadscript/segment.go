@@ -85,6 +85,9 @@ type partialWriter struct {
 }
 
 func createPartial(dir string) (*partialWriter, error) {
+	if err := output.CheckReplaceable(dir, partialFile); err != nil {
+		return nil, err
+	}
 	f, err := os.CreateTemp(dir, "."+partialFile+"-")
 	if err != nil {
 		return nil, err

@@ -88,6 +88,9 @@ func (f *sweepFlags) run(cmd *cobra.Command, cl commandLine, common *variantFlag
 	if f.dryRun {
 		return nil
 	}
+	if err := s.CheckDir(); err != nil {
+		return usagef("results directory %s: %v", opts.Dir, err)
+	}
 	output.Printf(stdout, "to resume after an interruption, repeat the command with --out %s\n\n", opts.Dir)
 	if err := s.Run(cmd.Context()); err != nil {
 		return &exit{code: plan.Worse(s.ExitCode(), plan.ExitInternal), msg: fmt.Sprintf("results directory %s: %s", opts.Dir, describeFileError(err))}

@@ -133,7 +133,7 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 // launchAll starts every node before waiting for any, since a node needs its peers to become ready.
 func (c *Cluster) launchAll(ctx context.Context) error {
 	for _, n := range c.nodes {
-		if err := os.Truncate(n.log, 0); err != nil && !errors.Is(err, os.ErrNotExist) { // left by an earlier run
+		if err := os.WriteFile(n.log, []byte(LogHeader), 0o644); err != nil {
 			return fmt.Errorf("cluster: broker log: %w", err)
 		}
 		if err := c.spawn(n); err != nil {

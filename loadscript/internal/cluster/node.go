@@ -80,6 +80,9 @@ func ping(ctx context.Context, addr string, brokers int) error {
 	return err
 }
 
+// LogHeader is the first line of a node's log. It tells the log from that of a broker that the user ran.
+const LogHeader = "# loadscript started this broker\n"
+
 // LogFile returns a node's log path; node 1 uses log unchanged.
 func LogFile(log string, id int) string {
 	if id == 1 {

@@ -122,7 +122,7 @@ func tail(path string) string {
 	if err != nil {
 		return "(log unreadable: " + err.Error() + ")"
 	}
-	lines := strings.Split(strings.TrimSpace(string(b)), "\n")
+	lines := strings.Split(strings.TrimSpace(strings.TrimPrefix(string(b), LogHeader)), "\n")
 	if len(lines) > tailLines {
 		lines = lines[len(lines)-tailLines:]
 	}

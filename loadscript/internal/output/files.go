@@ -63,12 +63,7 @@ func WriteDerivedFiles(dir string, r *report.Results) error {
 // RemoveResults removes the files that state the verdict and the figures of a run, so that they cannot be taken for
 // those of the next run in dir.
 func RemoveResults(dir string) error {
-	for _, name := range []string{ResultsFile, JUnitFile, PageFile, BenchFile} {
-		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("report: removing the results of an earlier run: %w", err)
-		}
-	}
-	return nil
+	return RemoveOwn(dir, ResultsFile, JUnitFile, PageFile, BenchFile)
 }
 
 // ReadResults reads results.json from a results directory (R1).
@@ -112,6 +107,9 @@ func WriteEvents(w io.Writer, r *report.Results) error {
 }
 
 func writeFile(path string, r *report.Results, write func(io.Writer, *report.Results) error) (err error) {
+	if err := CheckReplaceable(filepath.Split(path)); err != nil {
+		return err
+	}
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return fmt.Errorf("report: %w", err)

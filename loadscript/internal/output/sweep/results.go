@@ -25,12 +25,20 @@ const (
 	CSVFile   = "sweep.csv"
 )
 
+// CheckDir returns an error if the sweep would replace a file of the user's.
+func (s *Sweep) CheckDir() error {
+	return output.CheckReplaceable(s.opts.Dir, PageFile, ChartFile, CSVFile)
+}
+
 // writeFiles replaces each result file atomically, unless the sweep keeps the earlier ones.
 func (s *Sweep) writeFiles() error {
 	if s.keepsEarlier {
 		return nil
 	}
 	if err := os.MkdirAll(s.opts.Dir, 0o755); err != nil {
+		return err
+	}
+	if err := s.CheckDir(); err != nil {
 		return err
 	}
 	for name, write := range map[string]func(io.Writer) error{PageFile: s.writePage, ChartFile: s.writeChart, CSVFile: s.writeCSV} {
