@@ -260,7 +260,7 @@ func (s *Schema) Decode(dst []byte, f Frame) ([]byte, error) {
 	return s.format.decode(dst, body, indexes)
 }
 
-// Layout describes the documents that Decode writes. It is nil for a JSON Schema, whose records Decode does not filter.
+// Layout describes the documents that Decode writes. For a JSON Schema, it describes the valid ones.
 func (s *Schema) Layout() shape.Layout {
 	layout, _ := s.format.(shape.Layout)
 	return layout

@@ -114,6 +114,7 @@ func (ev *Evaluator) Evaluate(r *report.Scenario) {
 	if ev.plan.CorrectnessOnly {
 		ev.judgeCorrectnessOnly(r)
 	}
+	ev.requireEvidence(r)
 	r.Warnings = append(r.Warnings, inconclusiveChecks(r)...)
 	setExitCode(r, failures(r, ev.outcome.Interrupted && ev.outcome.DiskFull == ""))
 }

@@ -52,11 +52,11 @@ func (ev *Evaluator) uncheckedOutputs(r *report.Scenario) (list []report.Warning
 	warn := func(check, format string, a ...any) {
 		list = append(list, report.Warning{Kind: report.NotChecked, Check: check, Text: fmt.Sprintf(format, a...)})
 	}
-	expectsReplies := slices.ContainsFunc(ev.plan.AllReplies(), func(flow *plan.Replies) bool { return !flow.ExpectsNone() })
+	expectsReplies := ev.plan.Replies != nil && !ev.plan.ForbidsAllReplies()
 	if ev.plan.TestsApplication() && len(ev.plan.Produce) > 0 && !expectsReplies && ev.outcome.Hook == nil {
 		because := ""
 		if ev.plan.Replies != nil {
-			because = ", because count = 0 also holds for an application that does nothing"
+			because = ", because count = 0 also holds for an application that discards its input"
 		}
 		warn(report.CheckOutput, "the application's output was not checked%s: add replies(…) for a topic, "+
 			"or --hook verify=COMMAND for a database or an aggregate", because)

@@ -10,13 +10,45 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// skipVacuous withdraws the pass of a threshold that held only because it had nothing to judge. The verdict then warns of
-// it. It does not fail, because the absence of a rebalance or of a backlog is no defect.
+// skipVacuous withdraws the pass of a threshold that held only because it had nothing to judge. It does not fail, because the
+// absence of a rebalance or of a backlog is no defect: see requireEvidence.
 func (ev *Evaluator) skipVacuous(t plan.Threshold, got report.Threshold) report.Threshold {
 	if why := ev.nothingToJudge(t, got.Value); why != "" && got.Pass {
 		return report.Threshold{Expr: t.Expr, During: t.During, Skipped: true, Shown: "not evaluated", Detail: why}
 	}
 	return got
+}
+
+// requireEvidence invalidates a scenario that would pass although one of its checks saw nothing. A scenario that fails keeps
+// its verdict, because the failure is the likely cause.
+func (ev *Evaluator) requireEvidence(r *report.Scenario) {
+	if ev.schedule.Segment.Distributed() || ev.outcome.Interrupted || len(failures(r, false)) > 0 {
+		return
+	}
+	list := slices.Clone(ev.outcome.UnmatchedPaths)
+	for i, t := range ev.plan.Thresholds {
+		// Under --correctness-only, not even a miss of such a threshold changes the verdict.
+		if got := r.Thresholds[i]; got.Skipped && !(ev.plan.CorrectnessOnly && plan.MeasuresSpeed(t.Metric)) {
+			list = append(list, report.Finding{Name: "samples of " + r.ThresholdName(i), Required: "> 0",
+				Measured: "0, because " + got.Detail + ": change the load, or remove the threshold"})
+		}
+	}
+	if ev.plan.ForbidsAllReplies() && !ev.applicationWorked() {
+		list = append(list, report.Finding{Name: "signs that the application was working", Required: "> 0", Measured: "0, and " + plan.AddEvidence})
+	}
+	r.Validity.Findings = append(r.Validity.Findings, list...)
+	r.Validity.Valid = r.Validity.Valid && len(list) == 0
+}
+
+// applicationWorked reports whether the run has evidence that the application under test processed records.
+func (ev *Evaluator) applicationWorked() bool {
+	o := ev.outcome
+	for _, g := range o.Watched {
+		if g.Consumed > 0 {
+			return true
+		}
+	}
+	return o.Hook != nil || ev.plan.CheckedLater || reply.Sum(o.Replies.Slots).Received > 0
 }
 
 // nothingToJudge says what a threshold's period lacked, if its metric has a value without that. Other metrics have no value

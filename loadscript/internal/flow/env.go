@@ -33,6 +33,7 @@ type Env struct {
 	Sampler  *measure.Sampler
 	Timeline *measure.Timeline
 	Inputs   *inputLog // nil without a verify hook
+	Paths    *Paths
 	Fixtures *setup.Fixtures
 	Topics   map[string]*Topic
 	// Outcome takes the notes and findings of a flow, except while the load runs.

@@ -27,13 +27,14 @@ type RecordParts struct {
 	Topic  string
 	decode Decode      // Nil without a registry.
 	bare   gen.Decoder // Nil unless the script gives the schema of values without a schema ID.
+	paths  *Paths
 
 	Document []byte
 	Err      error // Why a field could not be read.
 }
 
 func (x *Env) Parts(rec *kgo.Record, bare gen.Decoder) *RecordParts {
-	return &RecordParts{Record: rec, Topic: rec.Topic, decode: x.Opts.Decode, bare: bare}
+	return &RecordParts{Record: rec, Topic: rec.Topic, decode: x.Opts.Decode, bare: bare, paths: x.Paths}
 }
 
 // Part implements reply.Record.
@@ -50,6 +51,7 @@ func (r *RecordParts) Part(l plan.Locator) []byte {
 		return r.whole(r.Topic+"-value", r.Value, schema.ValueHeader)
 	}
 	field := gen.Select(r.ValueJSON(), l.Name)
+	r.paths.observe(r.Topic, l.Name, r.Document, field != nil)
 	if field == nil && r.Err == nil && isBinary(r.Document) {
 		r.Err = ErrNoSchema
 	}

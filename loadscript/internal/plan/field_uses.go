@@ -16,6 +16,8 @@ type FieldUse struct {
 	Topic string
 	// Schema decodes the values. It is nil if they are JSON, or if a registry has their schemas.
 	Schema *Schema
+	// Values generate the requests in Topic. It is nil for a use that reads other records.
+	Values []Value
 	Path   string
 	// Op is the operator of a Condition on the field, and empty for any other use.
 	Op string
@@ -38,6 +40,11 @@ func (s *Scenario) FieldUses() (list []FieldUse) {
 	}
 	for _, r := range s.AllReplies() {
 		request := FieldUse{Pos: r.Pos, Topic: r.To, Schema: s.RequestSchema(r)}
+		for _, p := range s.Produce {
+			if p.Topic.Name == r.To {
+				request.Values = append(request.Values, p.Value)
+			}
+		}
 		if !r.ExpectsNone() {
 			add(request, "match", r.Request, "")
 		}
@@ -69,10 +76,31 @@ func (s *Scenario) FieldUses() (list []FieldUse) {
 	return list
 }
 
+// Elements returns the names in the path.
+func (u FieldUse) Elements() []string {
+	return strings.Split(strings.Replace(u.Path, "[].", ".", 1), ".")
+}
+
+// TestsPresence reports whether the use only asks if a record has the field.
+func (u FieldUse) TestsPresence() bool { return u.Op == "exists" || u.Op == "missing" }
+
+// CheckValues compares the path with the layout of the generated requests. A scenario may leave out a field on purpose, so
+// the use may test for the presence of any field.
+func (u FieldUse) CheckValues(layout shape.Layout) *Problem {
+	if u.TestsPresence() {
+		return nil
+	}
+	return u.check(layout, "the scenario's records in topic "+u.Topic+" have")
+}
+
 // Check compares the path with the layout of the topic's values. It returns nil if they agree, and a Problem that is only a
 // Warning if the field exists but the operator cannot test it.
 func (u FieldUse) Check(layout shape.Layout) *Problem {
-	path := strings.Split(strings.Replace(u.Path, "[].", ".", 1), ".")
+	return u.check(layout, "the schema of topic "+u.Topic+" has")
+}
+
+func (u FieldUse) check(layout shape.Layout, subject string) *Problem {
+	path := u.Elements()
 	for i, name := range path {
 		members, open := layout.Members(path[:i])
 		named := slices.DeleteFunc(slices.Clone(members), func(m shape.Member) bool { return m.Name != name })
@@ -80,9 +108,9 @@ func (u FieldUse) Check(layout shape.Layout) *Problem {
 			continue
 		}
 		if len(named) == 0 {
-			return &Problem{Pos: u.Pos, Arg: u.Arg, Message: u.unknownField(path, i, members)}
+			return &Problem{Pos: u.Pos, Arg: u.Arg, Message: subject + " " + u.UnknownField(i, members)}
 		}
-		testsPresence := i == len(path)-1 && (u.Op == "exists" || u.Op == "missing")
+		testsPresence := i == len(path)-1 && u.TestsPresence()
 		if testsPresence && !slices.ContainsFunc(named, func(m shape.Member) bool { return !m.Defaulted }) {
 			return &Problem{Pos: u.Pos, Arg: u.Arg, Warning: true, Message: fmt.Sprintf(
 				`"value.%s %s" cannot tell whether a record of %s sets the field, because Protobuf gives a field without presence `+
@@ -92,9 +120,10 @@ func (u FieldUse) Check(layout shape.Layout) *Problem {
 	return nil
 }
 
-// unknownField describes a path whose element i is none of the members, and gives the right spelling if there is one.
-func (u FieldUse) unknownField(path []string, i int, members []shape.Member) string {
-	message := fmt.Sprintf("the schema of topic %s has no field value.%s", u.Topic, strings.Join(path[:i+1], "."))
+// UnknownField describes a path whose element i is none of the members, and gives the right spelling if there is one.
+func (u FieldUse) UnknownField(i int, members []shape.Member) string {
+	path := u.Elements()
+	message := "no field value." + strings.Join(path[:i+1], ".")
 	var names []string
 	for _, m := range members {
 		names = append(names, m.Name)

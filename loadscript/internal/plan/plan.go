@@ -80,6 +80,8 @@ type Scenario struct {
 	AllowRepeatedIDs bool `json:"allow_repeated_ids,omitempty"`
 	// RequiresSteps makes the run invalid if a planned step sends no record. A sweep and Plan.WithRequiredSteps set it.
 	RequiresSteps bool `json:"requires_steps,omitempty"`
+	// CheckedLater says that a later scenario fails unless the application works. Plan.WithRequiredSteps sets it.
+	CheckedLater bool `json:"-"`
 }
 
 // Topic is a topic that the run creates if it is missing. Two uses of the same name share one Topic value.

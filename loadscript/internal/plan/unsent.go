@@ -13,17 +13,16 @@ const manyTimes = 10
 // judgesApplication reports whether the plan's verdict is about an application of the user. A consumer that inspects a topic
 // that no scenario writes reads such an application's output.
 func (p *Plan) judgesApplication() bool {
-	var written []string
-	for i := range p.Scenarios {
-		written = append(written, p.Scenarios[i].WrittenTopics()...)
-	}
-	readsOutput := func(c Consume) bool {
-		return (c.ChecksContent() || c.ByTimestamp) && !slices.Contains(written, c.Topic.Name)
-	}
+	readsOutput := func(c Consume) bool { return (c.ChecksContent() || c.ByTimestamp) && !p.writes(c.Topic.Name) }
 	return slices.ContainsFunc(p.Scenarios, func(s Scenario) bool { return s.TestsApplication() || slices.ContainsFunc(s.Consume, readsOutput) })
 }
 
+func (p *Plan) writes(topic string) bool {
+	return slices.ContainsFunc(p.Scenarios, func(s Scenario) bool { return slices.Contains(s.WrittenTopics(), topic) })
+}
+
 // WithRequiredSteps returns the plan with RequiresSteps set in all scenarios, if it or a verify hook judges an application.
+// It also sets CheckedLater.
 func (p *Plan) WithRequiredSteps(verifyHook bool) *Plan {
 	if !verifyHook && !p.judgesApplication() {
 		return p
@@ -32,6 +31,7 @@ func (p *Plan) WithRequiredSteps(verifyHook bool) *Plan {
 	out.Scenarios = slices.Clone(p.Scenarios)
 	for i := range out.Scenarios {
 		out.Scenarios[i].RequiresSteps = true
+		out.Scenarios[i].CheckedLater = p.checkedLater(i)
 	}
 	return &out
 }

@@ -202,7 +202,7 @@ func TestOutputsAreJudged(t *testing.T) {
 		"a fixed count":           {outputTest{handle: purchase.bill, checks: `bills(count = 2)`}, fail, "got 1 of 2 replies"},
 		"a number as count":       {outputTest{handle: purchase.bill, checks: `bills(count = "value.amount", when = "value.amount == 3")`}, fail, "got 1 of 3 replies"},
 		"text as count":           {outputTest{handle: purchase.split, checks: `out(count = "value.id")`}, plan.ExitInvalid, "neither a list nor a number"},
-		"a misspelled count":      {outputTest{handle: purchase.ignore, checks: `out(count = "value.typo")`}, plan.ExitInvalid, "a count above 0"},
+		"a misspelled count":      {outputTest{handle: purchase.ignore, checks: `out(count = "header.typo")`}, plan.ExitInvalid, "a count above 0"},
 		"a misspelled distinct":   {outputTest{handle: purchase.split, checks: `out(count = "value.items", distinct = "value.typo")`}, fail, "has no field typo"},
 
 		"dead letters":        {outputTest{handle: purchase.route, checks: routes}, pass, ""},
@@ -214,7 +214,7 @@ func TestOutputsAreJudged(t *testing.T) {
 		"only dead letters":   {outputTest{handle: purchase.reject, checks: either}, pass, "no reply came in out"},
 		"an empty topic":      {outputTest{handle: purchase.bill, checks: `bills(), out("dead", count = 0)`}, pass, ""},
 		"a forbidden topic":   {outputTest{handle: billExcept(9, purchase.bill, purchase.reject), checks: `bills(), out("dead", count = 0)`}, fail, "count is 0"},
-		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "value.typo < 4")`}, pass, "no request expected a reply in dead"},
+		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "value.amount > 99")`}, pass, "no request expected a reply in dead"},
 		"outputs without IDs": {outputTest{handle: purchase.bill, checks: `out(count = 0)`}, fail, "exclude their records with reply_when"},
 		"dead letters with IDs of their own": {outputTest{handle: billExcept(9, purchase.bill, foreign), checks: `bills(), out("dead", count = 0)`},
 			fail, "the record in dead at partition 0, offset 0"},

@@ -145,7 +145,7 @@ func TestApplicationVerdicts(t *testing.T) {
 		"filters":         {filters, "", large + brief, plan.ExitPass, "every threshold"},
 		"does not filter": {service{}, "", large + brief, plan.ExitThreshold, "expected no reply"},
 		"nothing to check": {service{answer: func(int, string) []string { return nil }}, "",
-			`replies("invoices", when = "value.typo > 1"), ` + brief, plan.ExitInvalid, "requests that meet when"},
+			`replies("invoices", when = "value.amount < -1"), ` + brief, plan.ExitInvalid, "requests that meet when"},
 		"no registry": {service{answer: func(int, string) []string { return []string{"\x00\x00\x00\x00\x01a"} }}, "",
 			checked + brief, plan.ExitInvalid, "pass --schema-registry"},
 

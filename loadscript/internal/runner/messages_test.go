@@ -13,7 +13,7 @@ import (
 
 func TestAMistypedIDDoesNotBlameTheGenerator(t *testing.T) {
 	t.Parallel()
-	res := outputTest{handle: purchase.bill, checks: `replies("out", match = "value.typo", timeout = "1s")`}.test(t, 1)
+	res := outputTest{handle: purchase.bill, checks: `replies("out", match = "value.amount", timeout = "1s")`}.test(t, 1)
 	if v := res.Verdict; v.ExitCode != int(plan.ExitInvalid) || strings.Contains(v.Meaning, "bottleneck") {
 		t.Errorf("verdict %+v", v)
 	}

@@ -32,6 +32,7 @@ func (s *scenario) collect(ctx context.Context, at flow.Moment) *evaluate.Evalua
 		o.Producers[i].Malformed = s.malformed[i]
 	}
 
+	o.UnmatchedPaths = s.Paths.Unmatched()
 	o.Topics, o.End = s.topicOutcomes(), s.Clocks.Load.Now()
 	o.Interrupted, o.BrokerDied, o.DiskFull = ctx.Err() != nil, flow.Died(s.opts.Dead), diskFull(ctx)
 	return evaluate.New(s.meter.monitor, s.Metrics, o)

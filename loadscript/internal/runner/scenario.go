@@ -50,7 +50,7 @@ func newScenario(p *plan.Plan, index int, conn *kgo.Client, admin *kadm.Client, 
 	}
 	s := &scenario{
 		Env: &flow.Env{
-			Plan: c.Plan, Schedule: c, Admin: admin, Conn: conn, Fixtures: fx,
+			Plan: c.Plan, Schedule: c, Admin: admin, Conn: conn, Fixtures: fx, Paths: flow.NewPaths(c.Plan),
 			Topics: map[string]*flow.Topic{}, Groups: map[string]flow.Group{}, Outcome: &evaluate.Outcome{Cores: measure.UsableCores()},
 			RunID: opts.RunID + uint64(index)*2, ProbeID: opts.RunID + uint64(index)*2 + 1,
 			Clocks: clocks, Links: &flow.Links{Plan: c.Plan, Client: opts.client()}, InFlight: flow.NewInFlight(c), Metrics: measure.NewMetrics(c),

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,6 +22,8 @@ func shipping(t *testing.T, next, delay, more string) *plan.Plan {
 	return scripted(t, fmt.Sprintf(`lifecycle(step("paid", "t", value = "p", next = %s), step("shipped", "t", value = "s", after = %q), `+
 		`key = gen.entity(gen.uuid())), %s rate = "20/s", duration = "2s"`, next, delay, more), plan.Defaults{})
 }
+
+func lacksEvidence(p plan.Problem) bool { return strings.HasPrefix(p.Message, plan.AddEvidence) }
 
 func TestAnUnsentStepDoesNotPass(t *testing.T) {
 	t.Parallel()
@@ -52,7 +55,7 @@ func TestAnUnsentStepDoesNotPass(t *testing.T) {
 				reader.Scenarios[0].Name = "output"
 				p.Scenarios = append(p.Scenarios, reader.Scenarios...)
 			}
-			if notes := p.Notes(); (len(notes) == 1) != (c.says != "") || (c.says != "" && !strings.Contains(notes[0].Message, `"shipped"`)) {
+			if notes := slices.DeleteFunc(p.Notes(), lacksEvidence); (len(notes) == 1) != (c.says != "") || (c.says != "" && !strings.Contains(notes[0].Message, `"shipped"`)) {
 				t.Errorf("the plan has the notes %v", notes)
 			}
 			bubble(t, func(t *testing.T) {
@@ -91,26 +94,90 @@ func TestACheckThatSawNothingDoesNotPass(t *testing.T) {
 		outputTest
 		says string
 	}{
-		"a stopped application": {outputTest{handle: purchase.ignore, checks: `out("dead", count = 0)`}, "output was not checked, because count = 0"},
-		"no errors":             {during("bills()", "errors.rate < 1%", "idle"), "was not checked: no record was due"},
-		"no outage":             {during("bills()", "produce.unavailable < 1s", "idle"), "was not checked: no record was due"},
-		"none missing":          {during("bills()", "reply.missing_rate < 1%", "idle"), "was not checked: no request expected a reply"},
-		"none wrong":            {during("bills()", "reply.wrong <= 0", "idle"), "was not checked: no reply came"},
-		"no rebalance":          {during(`bills(), consume("orders", group = "g")`, "rebalance.duration < 1s", "busy"), "there was no rebalance"},
-		"errors under load":     {during("bills()", "errors.rate < 1%", "busy"), ""},
-		"wrong under load":      {during("bills()", "reply.wrong <= 0", "busy"), ""},
+		"no errors":         {during("bills()", "errors.rate < 1%", "idle"), "0, because no record was due"},
+		"no outage":         {during("bills()", "produce.unavailable < 1s", "idle"), "0, because no record was due"},
+		"none missing":      {during("bills()", "reply.missing_rate < 1%", "idle"), "0, because no request expected a reply"},
+		"none wrong":        {during("bills()", "reply.wrong <= 0", "idle"), "0, because no reply came"},
+		"no rebalance":      {during(`bills(), consume("orders", group = "g")`, "rebalance.duration < 1s", "busy"), "there was no rebalance"},
+		"errors under load": {during("bills()", "errors.rate < 1%", "busy"), ""},
+		"wrong under load":  {during("bills()", "reply.wrong <= 0", "busy"), ""},
 	} {
-		t.Run(name, func(t *testing.T) { expectVerdict(t, c.test(t, 1), plan.ExitPass, c.says) })
+		t.Run(name, func(t *testing.T) { expectVerdict(t, c.test(t, 1), invalidIf(c.says), c.says) })
+	}
+}
+
+// invalidIf returns the exit code of a run that is invalid for the given reason, or that passes without one.
+func invalidIf(reason string) plan.ExitCode {
+	if reason == "" {
+		return plan.ExitPass
+	}
+	return plan.ExitInvalid
+}
+
+// then ends the scenario of an outputTest, and begins another.
+const then = `rate = "20/s", duration = "2s")
+scenario("later", `
+
+// reader returns the arguments of a scenario that checks the application's output.
+func reader(condition string) string {
+	return fmt.Sprintf(`consume("out", start = "earliest", start_after = "0s", expect = %q), duration = "1s"`, condition)
+}
+
+func TestNoRepliesNeedAWorkingApplication(t *testing.T) {
+	t.Parallel()
+	const none = `out("dead", count = 0)`
+	hook := func(context.Context, string, flow.InputFiles) error { return nil }
+	const later = then + `produce("orders", value = order), bills(), rate = "20/s", duration = "1s"`
+	for name, c := range map[string]struct {
+		outputTest
+		code plan.ExitCode
+		says string
+	}{
+		"nothing else":     {outputTest{handle: purchase.ignore, checks: none}, plan.ExitInvalid, plan.AddEvidence},
+		"a watched group":  {outputTest{handle: purchase.ignore, checks: none + `, watch("shop")`}, plan.ExitPass, "output was not checked"},
+		"a verify hook":    {outputTest{handle: purchase.ignore, checks: none, verify: hook}, plan.ExitPass, ""},
+		"an output":        {outputTest{handle: purchase.bill, checks: none, load: then + reader("value.total > 0")}, plan.ExitPass, "output was not checked"},
+		"a later scenario": {outputTest{handle: purchase.bill, checks: none, load: later}, plan.ExitPass, "output was not checked"},
+		"missing replies": {outputTest{handle: purchase.ignore, checks: none + `, bills(), thresholds = ["reply.repeated <= 0"]`},
+			plan.ExitThreshold, "reply.missing"},
+	} {
+		t.Run(name, func(t *testing.T) { expectVerdict(t, c.test(t, 1), c.code, c.says) })
+	}
+	for more, warns := range map[string]bool{"": true, `watch("shop"),`: false, `replies("out"),`: false} {
+		p := scripted(t, `produce("t", key = gen.uuid()), replies("dead", count = 0), `+more+` rate = 1, duration = "5s"`, plan.Defaults{})
+		if slices.ContainsFunc(p.Notes(), lacksEvidence) != warns {
+			t.Errorf("with %q, the plan has the notes %v", more, p.Notes())
+		}
+	}
+}
+
+func TestAPathThatNoRecordHasDoesNotPass(t *testing.T) {
+	t.Parallel()
+	fails := func(o purchase) {
+		o.send("out", `{"id": %q, "error_code": 7, "note": null, "lines": [{"a": 1}, {"item_sku": 2}]}`, o.ID)
+	}
+	for checks, says := range map[string]string{
+		`out(expect = "value.errorCode missing")`:                                                "did you mean value.error_code?",
+		`out(expect = "value.lines.itemSku missing")`:                                            "did you mean value.lines.item_sku?",
+		`out(), out("dead", when = "value.amuont exists")`:                                       "did you mean value.amount?",
+		`out(reply_when = "key missing"), out(count = 0, reply_when = "value.source == 'shop'")`: "the fields there are error_code",
+		`out(expect = ["value.errorCode missing", "value.error_code == 7"])`:                     "",
+		`out(expect = ["value.password missing", "value.note missing"])`:                         "",
+		`out(), out("dead", count = 0, reply_when = "value.source == 'shop'")`:                   "",
+	} {
+		t.Run(checks, func(t *testing.T) {
+			expectVerdict(t, outputTest{handle: fails, checks: checks}.test(t, 1), invalidIf(says), says)
+		})
 	}
 }
 
 func TestCatchingUpNeedsABacklog(t *testing.T) {
 	t.Parallel()
-	for start, says := range map[string]string{"1s": "was not checked: there was no backlog", "3s": ""} {
+	for start, says := range map[string]string{"1s": "0, because there was no backlog", "3s": ""} {
 		// A lifecycle sends no probes, which would be a backlog.
 		p := scripted(t, fmt.Sprintf(`lifecycle(step("a", "t", value = "a"), key = gen.entity(gen.uuid())), consume("t", start_after = %q), `+
 			`stages = [hold("2s", 0), hold("2s", 20)], thresholds = ["consume.catch_up < 1m"]`, start), plan.Defaults{})
-		expectVerdict(t, runVirtual(t, p), plan.ExitPass, says)
+		expectVerdict(t, runVirtual(t, p), invalidIf(says), says)
 	}
 }
 

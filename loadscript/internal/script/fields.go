@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/records/gen"
 )
 
-// checkFields compares the fields that the flows read with the schemas that the script gives them. The run checks those of a
-// registry.
+// checkFields compares the fields that the flows read with the schemas and the generators that the script gives them. The run
+// checks the schemas of a registry.
 func checkFields(p *plan.Plan) (problems []plan.Problem) {
 	decoders := map[*plan.Schema]gen.Decoder{}
 	for i := range p.Scenarios {
@@ -20,10 +20,13 @@ func checkFields(p *plan.Plan) (problems []plan.Problem) {
 				}
 				decoders[use.Schema] = decoder
 			}
-			if decoders[use.Schema] == nil {
-				continue
+			var found *plan.Problem
+			switch {
+			case decoders[use.Schema] != nil:
+				found = use.Check(decoders[use.Schema])
+			case use.Values != nil:
+				found = use.CheckValues(gen.Layout(use.Values))
 			}
-			found := use.Check(decoders[use.Schema])
 			if found != nil && !slices.ContainsFunc(problems, func(o plan.Problem) bool { return o.Pos == found.Pos && o.Message == found.Message }) {
 				problems = append(problems, *found)
 			}

@@ -72,3 +72,37 @@ func TestConditionsNameFieldsOfTheSchema(t *testing.T) {
 		}
 	}
 }
+
+func TestConditionsNameFieldsOfTheRequests(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const properties = `"type": "object", "required": ["amount"], "properties": {"amount": {"type": "integer"}}`
+	for name, text := range map[string]string{
+		"closed.json": `{"additionalProperties": false, ` + properties + `}`, "open.json": `{` + properties + `}`, "rows.ndjson": `{"amount": 1}`,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ value, when, want string }{
+		{`{"amount": 1}`, "value.amuont > 0", "did you mean value.amount?"},
+		{`{"items": gen.list({"sku": 1}, min = 1)}`, "value.items.SKU == 1", "did you mean value.items.sku?"},
+		{`gen.template('{"amount": {{seq}}}')`, "value.amuont > 0", "did you mean value.amount?"},
+		{`gen.schema("closed.json")`, "value.amuont > 0", "did you mean value.amount?"},
+		{`gen.json_schema("open.json", {"amount": 1})`, "value.other > 0", ""},
+		{`{"amount": 1}`, "value.coupon missing", ""},
+		{`gen.pick([{"a": 1}, {"b": 1}])`, "value.b > 0", ""},
+		{`gen.template('{"a": {{x}}}', {"x": {"b": 1}})`, "value.a.b > 0", ""},
+		{`gen.template('{"a": 1, {{x}}}', {"x": '"b": 1'})`, "value.b > 0", ""},
+		{`gen.template('{"{{x}}": 1}', {"x": "b"})`, "value.b > 0", ""},
+		{`'{"b": 1}'`, "value.b > 0", ""},
+		{`gen.file("rows.ndjson")`, "value.other > 0", ""},
+	} {
+		source := fmt.Sprintf(`scenario("s", produce("t", key = gen.uuid(), value = %s), replies("out", when = %q), rate = 5, duration = "5s")`,
+			c.value, c.when)
+		_, err := Load(t.Context(), Options{Path: filepath.Join(dir, "s.star"), Source: []byte(source)})
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s of %s: %v; want %q", c.when, c.value, err, c.want)
+		}
+	}
+}

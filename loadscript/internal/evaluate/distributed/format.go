@@ -60,6 +60,7 @@ type endLine struct {
 	Entities report.Entities     `json:"entities,omitzero"`
 	Drain    report.Drain        `json:"drain"`
 	Findings []report.Finding    `json:"findings,omitempty"`
+	Paths    []report.Finding    `json:"unmatched_paths,omitempty"`
 	Warnings []report.Warning    `json:"warnings,omitempty"`
 	Notes    []string            `json:"notes,omitempty"`
 	Errors   map[string]int64    `json:"errors,omitempty"`

@@ -80,6 +80,11 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 			o.Findings = append(o.Findings, f)
 		}
 	}
+	for _, f := range e.Paths {
+		if !slices.Contains(o.UnmatchedPaths, f) {
+			o.UnmatchedPaths = append(o.UnmatchedPaths, f)
+		}
+	}
 	for _, w := range e.Warnings {
 		if !slices.Contains(o.Warnings, w) {
 			o.Warnings = append(o.Warnings, w)

@@ -86,7 +86,7 @@ func (w *Writer) End(scenario int, f Final) {
 	e := &endLine{
 		Scenario: scenario, Started: f.Started, Tallies: metrics.Counters, Series: metrics.Series, Errors: metrics.Errors,
 		Counts: o.Counts, Entities: o.Entities, Producers: o.Producers,
-		Drain: o.Drain, Findings: o.Findings, Notes: o.Notes, Cores: o.Cores, Probes: o.ProbeRecords,
+		Drain: o.Drain, Findings: o.Findings, Paths: o.UnmatchedPaths, Notes: o.Notes, Cores: o.Cores, Probes: o.ProbeRecords,
 		Seconds: f.CPU.Seconds, Busy: f.CPU.Busy, CutNs: int64(f.Schedule.StoppedAt), Watched: map[string][2]int64{},
 		Wire: metrics.Wire, Breakdown: metrics.Breakdown, Warnings: o.Warnings,
 	}

@@ -64,6 +64,39 @@ func ItemFields(list []byte, path []string) []byte {
 	return append(append([]byte{'['}, bytes.Join(fields, []byte{','})...), ']')
 }
 
+// VisitNames passes visit the name of each member along a path in a JSON value, with the index of the path's element at its
+// level. A path leads through arrays. visit must not keep the name.
+func VisitNames(value []byte, path []string, visit func(level int, name []byte)) {
+	visitNames(value, path, 0, visit)
+}
+
+func visitNames(value []byte, path []string, level int, visit func(int, []byte)) {
+	s := scanner{value}
+	s.skipSpace()
+	if len(s.rest) > 0 && s.rest[0] == '[' {
+		for more := true; more; more = len(s.rest) > 0 && s.rest[0] == ',' {
+			s.rest = s.rest[1:]
+			s.skipSpace()
+			if len(s.rest) > 0 && s.rest[0] == '{' {
+				visitNames(s.rest, path, level, visit)
+			}
+			s.rest = s.after()
+		}
+		return
+	}
+	found := s.find(func(key []byte) bool {
+		name := key[1 : len(key)-1]
+		if bytes.IndexByte(name, '\\') >= 0 {
+			name = []byte(unescaped(key))
+		}
+		visit(level, name)
+		return string(name) == path[level]
+	})
+	if found && level+1 < len(path) {
+		visitNames(s.rest, path, level+1, visit)
+	}
+}
+
 // rawField returns the JSON of the field at path, or nil.
 func rawField(value []byte, path []string) []byte {
 	s := scanner{value}
@@ -115,6 +148,13 @@ func (s *scanner) skipSpace() {
 
 // enter advances into an object, to the value of the named field.
 func (s *scanner) enter(name string) bool {
+	return s.find(func(key []byte) bool {
+		return string(key[1:len(key)-1]) == name || (bytes.IndexByte(key, '\\') >= 0 && unescaped(key) == name)
+	})
+}
+
+// find advances into an object, to the value of the first field whose name, with its quotes, matches.
+func (s *scanner) find(matches func(key []byte) bool) bool {
 	s.skipSpace()
 	if len(s.rest) == 0 || s.rest[0] != '{' {
 		return false
@@ -129,8 +169,7 @@ func (s *scanner) enter(name string) bool {
 		if end < 0 {
 			return false
 		}
-		key := s.rest[:end]
-		same := string(key[1:end-1]) == name || (bytes.IndexByte(key, '\\') >= 0 && unescaped(key) == name)
+		same := matches(s.rest[:end])
 		s.rest = s.rest[end:]
 		s.skipSpace()
 		if len(s.rest) == 0 || s.rest[0] != ':' {
