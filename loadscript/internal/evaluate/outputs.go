@@ -86,9 +86,6 @@ func (ev *Evaluator) uncheckedOutputs(r *report.Scenario) (list []report.Warning
 			warn(report.CheckRepliesIn+flow.Topic, "%s of %s replies came in %s instead of %s: %s", humanize.Count(n),
 				humanize.Count(ofLoad), strings.Join(flow.Topics()[1:], " or "), flow.Topic, limitDiverted)
 		}
-		if neverExpected(flow, &got) && ev.expectedReplies() {
-			warn("replies expected"+in, "no request expected a reply%s: check when and count, or send more requests", in)
-		}
 		if n := got.Slots[0].Missing - got.Slots[0].Late; n > 0 {
 			list = append(list, report.Warning{Kind: report.AllowedViolation, Check: "warm-up answered" + in,
 				Text: fmt.Sprintf("%s of the warm-up never got all replies%s", text.Plural(int(n), "request"), in)})

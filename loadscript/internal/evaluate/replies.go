@@ -84,12 +84,6 @@ func neverExpected(flow *plan.Replies, got *reply.Result) bool {
 	return !flow.ExpectsNone() && got.Filtered > 0 && all.Answered+all.Missing+got.Pending == 0
 }
 
-// expectedReplies reports whether a request of any flow expected a reply.
-func (ev *Evaluator) expectedReplies() bool {
-	all := reply.Sum(ev.outcome.Replies.Slots)
-	return all.Answered+all.Missing+ev.outcome.Replies.Pending > 0
-}
-
 // replyFindings checks that the counts of replies describe the application.
 func (ev *Evaluator) replyFindings() (list []report.Finding) {
 	flows := ev.plan.AllReplies()
@@ -120,12 +114,13 @@ func (ev *Evaluator) flowFindings(flow *plan.Replies, got *reply.Result) []repor
 	list := []report.Finding{{Name: "requests tracked", Required: "all, each by a unique ID",
 		Measured: cmp.Or(strings.Join(untracked, "; "), "all"), Pass: len(untracked) == 0}}
 	all := reply.Sum(got.Slots)
-	if neverExpected(flow, got) && !ev.expectedReplies() {
+	if neverExpected(flow, got) {
 		name := "requests that meet when"
 		if len(flow.When) == 0 {
 			name = "requests with a count above 0"
 		}
-		list = append(list, report.Finding{Name: name, Required: "> 0", Measured: "0 of " + humanize.Count(got.Filtered)})
+		list = append(list, report.Finding{Name: name, Required: "> 0",
+			Measured: "0 of " + humanize.Count(got.Filtered) + ": correct the condition, send such requests, or write count = 0"})
 	}
 	// A few undecodable replies are the application's fault, and count as missing or wrong.
 	if got.Undecodable > 0 && got.Undecodable >= all.Answered {

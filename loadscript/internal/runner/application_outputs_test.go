@@ -214,7 +214,7 @@ func TestOutputsAreJudged(t *testing.T) {
 		"only dead letters":   {outputTest{handle: purchase.reject, checks: either}, pass, "no reply came in out"},
 		"an empty topic":      {outputTest{handle: purchase.bill, checks: `bills(), out("dead", count = 0)`}, pass, ""},
 		"a forbidden topic":   {outputTest{handle: billExcept(9, purchase.bill, purchase.reject), checks: `bills(), out("dead", count = 0)`}, fail, "count is 0"},
-		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "value.amount > 99")`}, pass, "no request expected a reply in dead"},
+		"an unused route":     {outputTest{handle: purchase.bill, checks: `bills(), out("dead", when = "value.amount > 99")`}, plan.ExitInvalid, "meet when for dead"},
 		"outputs without IDs": {outputTest{handle: purchase.bill, checks: `out(count = 0)`}, fail, "exclude their records with reply_when"},
 		"dead letters with IDs of their own": {outputTest{handle: billExcept(9, purchase.bill, foreign), checks: `bills(), out("dead", count = 0)`},
 			fail, "the record in dead at partition 0, offset 0"},
