@@ -51,7 +51,7 @@ func unlessShort[T any](cases []T) []T {
 func BenchmarkStorage_Read(b *testing.B) {
 	for _, records := range unlessShort([]int{1, 16, 64}) {
 		benchrun.Run(b, fmt.Sprintf("hot/batch=%dKiB", records), func(s *benchrun.Scope) benchrun.Case {
-			parts := openLogs(s, openSmall(s, countedOptions(s, "")), "bench", 1, engine.LogOptions{})
+			parts := openLogs(s, openSmall(s, engine.Options{Dir: s.TempDir(), IO: backEnds()[0]}), "bench", 1, engine.LogOptions{})
 			l, cached := newLoad(parts, 1, 1, records, 1024), filepath.Join(s.TempDir(), "cached")
 			l.fill(s, 256<<10)
 			benchrun.Check(s, os.WriteFile(cached, bare.Payload(4<<20), 0o600))
@@ -60,7 +60,7 @@ func BenchmarkStorage_Read(b *testing.B) {
 				Load:    func(*benchrun.Quota) (bare.Run, error) { return bare.Random(cached, 1, 8000, l.bytes, bare.Unique()) },
 				Columns: []benchrun.Column{{Of: "p50-us", Own: "bare-pread-p50-us", Ratio: "x-bare-pread"}},
 			}
-			return withCounts(benchrun.Case{Load: readTail(parts[0].log, int64(records)), Baselines: []benchrun.Baseline{pread}})
+			return benchrun.Case{Load: readTail(parts[0].log, int64(records)), Baselines: []benchrun.Baseline{pread}}
 		})
 	}
 }
@@ -163,14 +163,14 @@ func BenchmarkStorage_Sequential(b *testing.B) {
 	io := backEnds()[0]
 	for _, reader := range []string{firstReader, laterReader} {
 		benchrun.Run(b, fmt.Sprintf("%s/readers=%d/io=%s", reader, readers, io), func(s *benchrun.Scope) benchrun.Case {
-			c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, readers, 16, readers)
+			c := newColdLogs(s, engine.Options{Dir: s.TempDir(), IO: io}, engine.LogOptions{}, readers, 16, readers)
 			out := c.sequential(s, reader)
 			out.Baselines = []benchrun.Baseline{{
 				Name:    "bare",
 				Load:    func(*benchrun.Quota) (bare.Run, error) { return bare.Sequential(c.files, readBlock) },
 				Columns: []benchrun.Column{{Of: "MB/s", Own: "bare-MB/s", Ratio: "x-bare-reads"}},
 			}}
-			return withCounts(out)
+			return out
 		})
 	}
 }
@@ -195,7 +195,7 @@ func BenchmarkStorage_Random(b *testing.B) {
 	reads := max(int(dataBytes()>>22), 1) // by each reader, before the caches are dropped: pages are rarely read twice
 	io := backEnds()[0]
 	benchrun.Run(b, fmt.Sprintf("cold/batch=4KiB/readers=%d/io=%s", readers, io), func(s *benchrun.Scope) benchrun.Case {
-		c := newColdLogs(s, countedOptions(s, io), engine.LogOptions{}, 1, 4, readers)
+		c := newColdLogs(s, engine.Options{Dir: s.TempDir(), IO: io}, engine.LogOptions{}, 1, 4, readers)
 		preads := benchrun.Baseline{
 			Name: "bare",
 			Load: func(*benchrun.Quota) (bare.Run, error) {
@@ -203,8 +203,8 @@ func BenchmarkStorage_Random(b *testing.B) {
 			},
 			Columns: []benchrun.Column{{Of: "records/s", Own: "bare-reads/s", Ratio: "x-bare-reads"}},
 		}
-		return withCounts(benchrun.Case{Load: c.lookUp(reads), Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
-			Figures: func(out bare.Samples, _ *bare.Run) { out.Add("index-MiB/GiB", c.heap) }})
+		return benchrun.Case{Load: c.lookUp(reads), Before: func() { dropCaches(s, c.files) }, Baselines: []benchrun.Baseline{preads},
+			Figures: func(out bare.Samples, _ *bare.Run) { out.Add("index-MiB/GiB", c.heap) }}
 	})
 }
 
@@ -233,19 +233,14 @@ func BenchmarkStorage_Recovery(b *testing.B) {
 				total += writeAndPull(b, dir, logs, min(dataBytes(), refillBytes))
 			}
 			b.StartTimer()
-			unclean, found := openAll(b, dir, logs, false)
+			unclean := openAll(b, dir, logs, false)
 			b.StopTimer()
-			clean, _ := openAll(b, dir, logs, true)
-			gib := float64(total) / (1 << 30)
+			clean := openAll(b, dir, logs, true)
 			s.Add("ns/op", float64(unclean.Nanoseconds()))
 			s.Add("unclean-s", unclean.Seconds())
 			s.Add("clean-s", clean.Seconds())
-			s.Add("unclean-s/GiB", unclean.Seconds()/gib)
-			s.Add("clean-s/GiB", clean.Seconds()/gib)
-			s.Add("unclean-replay-s", found.Duration.Seconds())
-			s.Add("replayed-frames", float64(found.Frames))
 			s.Add("x-clean", bare.Ratio(unclean, clean))
-			s.Add("GiB", gib)
+			s.Add("GiB", float64(total)/(1<<30))
 			b.StartTimer()
 		}
 		s.Report(b.ReportMetric)
@@ -271,17 +266,17 @@ func writeAndPull(b *testing.B, dir string, logs int, bytes int64) int64 {
 }
 
 // openAll opens the directory and all its logs, and closes them cleanly.
-func openAll(b *testing.B, dir string, logs int, clean bool) (took time.Duration, found engine.Summary) {
+func openAll(b *testing.B, dir string, logs int, clean bool) time.Duration {
 	b.Helper()
 	begin := time.Now()
 	e, err := engine.Open(context.Background(), engine.Options{Dir: dir})
 	benchrun.Check(b, err)
 	openLogs(b, e, "bench", logs, engine.LogOptions{})
-	took = time.Since(begin)
-	found = e.Summary()
+	took := time.Since(begin)
+	found := e.Summary()
 	if found.Clean != clean || found.Logs != logs || clean && found.Frames > 0 {
 		b.Fatalf("clean stop: %v, but Open reports %+v", clean, found)
 	}
 	benchrun.Check(b, e.Close())
-	return took, found
+	return took
 }

@@ -83,7 +83,7 @@ func (w *writeEngine) engine(s *benchrun.Scope) *engine.Engine {
 	if w.open != nil {
 		return w.open
 	}
-	o := countedOptions(w.owner, "")
+	o := engine.Options{Dir: w.owner.TempDir(), IO: backEnds()[0]}
 	if !benchrun.InSuite() {
 		o.CommitInitialBytes = 4 << 20 // as in a new broker
 	}
@@ -122,44 +122,23 @@ func (w *writeEngine) closedLoop(s *benchrun.Scope, c writeCase) benchrun.Case {
 		testenv.Heavy(s.B)
 	}
 	l := w.load(s, c)
-	out := withCounts(benchrun.Case{Load: l.run})
+	out := benchrun.Case{Load: l.run}
 	if !benchrun.InSuite() {
 		return out
 	}
 	f, dir, d := newZeroFile(s), s.TempDir(), benchrun.Round
 	fillMemory(s)
 	out.Before = w.flush
-	beside := func(name string, run func() (bare.Run, error)) {
-		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: func(*benchrun.Quota) (bare.Run, error) { return run() }})
-	}
-	// A variant of the case runs in the same rounds, because the disk varies more between cases than the variants do.
-	variant := func(name string, change func(*writeCase)) {
-		v := c
-		change(&v)
-		other := w.load(s, v)
-		other.fill(s, 64<<20) // reserves its first segments
-		out.Baselines = append(out.Baselines, benchrun.Baseline{Name: name, Load: other.run})
-	}
-	if c.variant == sustained {
-		beside("bare-partitioned", func() (bare.Run, error) {
-			return bare.Partitioned(f, dir, c.partitions, c.writers, c.inFlight, l.bytes, d)
-		})
-		return out
-	}
-	beside("device", func() (bare.Run, error) { return bare.Device(f, d) })
-	if c.durability != engine.Fsync || c.records > 1 {
-		beside("bare-append", func() (bare.Run, error) { return bare.Append(dir, c.partitions, l.bytes, d) })
-	}
-	if c.durability != engine.Fsync {
-		return out
-	}
-	beside("bare-group", func() (bare.Run, error) { return bare.GroupCommit(f, c.writers, c.inFlight, l.bytes, d) })
+	name, run := "bare-group", func() (bare.Run, error) { return bare.GroupCommit(f, c.writers, c.inFlight, l.bytes, d) }
 	switch {
-	case c.partitions >= 1000:
-		variant("10-partitions", func(v *writeCase) { v.partitions = 10 })
-	case c.inFlight > 1 && c.bytes == 1<<10:
-		variant("page-cache", func(v *writeCase) { v.durability = engine.PageCache })
+	case c.variant == sustained:
+		name, run = "bare-partitioned", func() (bare.Run, error) {
+			return bare.Partitioned(f, dir, c.partitions, c.writers, c.inFlight, l.bytes, d)
+		}
+	case c.durability != engine.Fsync:
+		name, run = "bare-append", func() (bare.Run, error) { return bare.Append(dir, c.partitions, l.bytes, d) }
 	}
+	out.Baselines = []benchrun.Baseline{{Name: name, Load: func(*benchrun.Quota) (bare.Run, error) { return run() }}}
 	return out
 }
 
@@ -176,11 +155,11 @@ func (w *writeEngine) halfRate(s *benchrun.Scope) benchrun.Case {
 	}
 	f := newZeroFile(s)
 	syncs := func(*benchrun.Quota) (bare.Run, error) { return bare.SyncLatency(f, benchrun.Round) }
-	return withCounts(benchrun.Case{Load: p.run, Before: w.flush, Baselines: []benchrun.Baseline{{Name: "fdatasync", Load: syncs}},
+	return benchrun.Case{Load: p.run, Before: w.flush, Baselines: []benchrun.Baseline{{Name: "fdatasync", Load: syncs}},
 		Figures: func(out bare.Samples, _ *bare.Run) {
 			out.Add("offered-records/s", p.rate)
 			out.Quantiles("late-", &p.late)
-		}})
+		}}
 }
 
 // fillMemory honours a suite's FILL.

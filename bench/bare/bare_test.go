@@ -74,7 +74,6 @@ func TestWritingProgramsWriteWhatTheyCount(t *testing.T) {
 	for name, run := range map[string]func(f *File) (Run, error){
 		"GroupCommit": func(f *File) (Run, error) { return GroupCommit(f, writers, 3, size, time.Millisecond) },
 		"Partitioned": func(f *File) (Run, error) { return Partitioned(f, t.TempDir(), 2, writers, 3, size, time.Millisecond) },
-		"Device":      func(f *File) (Run, error) { return Device(f, time.Millisecond) },
 		"SyncLatency": func(f *File) (Run, error) { return SyncLatency(f, time.Millisecond) },
 	} {
 		t.Run(name, func(t *testing.T) {

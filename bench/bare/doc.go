@@ -5,7 +5,6 @@
 //
 //	GroupCommit   a queue, one write, one sync, wake all: group commit and nothing else
 //	Partitioned   the same with checksums and a file for each partition
-//	Device        1 MiB writes, each synced: the disk's throughput
 //	Append        each writer appends to a new file without syncing: the page cache's throughput
 //	SyncLatency   the sync latency of a 4 KiB overwrite
 //	Sequential    each reader reads its own file to the end

@@ -37,19 +37,12 @@ func (t *Tally) done(size int, begin time.Time) {
 
 func pageUp(n int) int { return (n + pageSize - 1) / pageSize * pageSize }
 
-// Device measures the disk's throughput for one writer, with synced 1 MiB writes that cycle through the file.
-func Device(f *File, d time.Duration) (Run, error) { return overwrite(f, 1<<20, false, d) }
-
-// SyncLatency overwrites 4 KiB at a time. Latency covers only the sync.
-func SyncLatency(f *File, d time.Duration) (Run, error) { return overwrite(f, pageSize, true, d) }
-
-func overwrite(f *File, size int, syncOnly bool, d time.Duration) (Run, error) {
+// SyncLatency overwrites 4 KiB at a time, cycling through the file. Latency covers only the sync.
+func SyncLatency(f *File, d time.Duration) (Run, error) {
 	return Round(d, 1, func(_ int, t *Tally, stop *atomic.Bool) error {
-		return t.repeat(size, stop, func(p []byte, begin *time.Time) error {
-			err := f.write(p, t.Ops%(f.size/int64(size))*int64(size))
-			if syncOnly {
-				*begin = time.Now()
-			}
+		return t.repeat(pageSize, stop, func(p []byte, begin *time.Time) error {
+			err := f.write(p, t.Ops%(f.size/pageSize)*pageSize)
+			*begin = time.Now()
 			t.Syncs++
 			return errors.Join(err, f.sync())
 		})
