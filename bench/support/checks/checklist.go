@@ -36,28 +36,24 @@ func checklist(ctx context.Context, o Options) []Result {
 }
 
 func monitoring(ctx context.Context, url string) Result {
-	r := Result{Condition: "metrics at " + url, Required: "HTTP 200", Severity: Warning}
+	r := newCheck("metrics at "+url, "HTTP 200")
 	n, err := get(ctx, url)
 	if err != nil {
-		r.Current, r.Do = err.Error(),
-			"pass the broker's metrics URL with --metrics; in production, scrape it with Prometheus (deploy/prometheus.yml)"
-		return r
+		return r.judged(err.Error(), false,
+			"pass the broker's metrics URL with --metrics; in production, scrape it with Prometheus (deploy/prometheus.yml)")
 	}
-	r.Current, r.Passed = humanize.Bytes(n), true
-	return r
+	return r.judged(humanize.Bytes(n), true, "")
 }
 
 // get fetches url, reading at most 64 MiB, and returns the body's size.
 func get(ctx context.Context, url string) (n int64, err error) {
 	const maxBytes = 64 << 20
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
 	q, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return 0, err
 	}
-	t := &http.Transport{DisableKeepAlives: true}
-	a, err := (&http.Client{Transport: t}).Do(q)
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: connectTimeout}
+	a, err := client.Do(q)
 	if err != nil {
 		return 0, err
 	}
@@ -69,32 +65,25 @@ func get(ctx context.Context, url string) (n int64, err error) {
 }
 
 func baseline(dir string) Result {
-	r := Result{Condition: "baseline on record", Required: "results in " + dir, Severity: Warning}
+	r := newCheck("baseline on record", "results in "+dir)
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil || len(files) == 0 {
-		r.Current, r.Do = "none", "record a baseline before making changes: make benchmark-baseline"
-		return r
+		return r.judged("none", false, "record a baseline before making changes: make benchmark-baseline")
 	}
-	r.Current, r.Passed = fmt.Sprintf("%d files, latest %s", len(files), filepath.Base(files[len(files)-1])), true
-	return r
+	return r.judged(fmt.Sprintf("%d files, latest %s", len(files), filepath.Base(files[len(files)-1])), true, "")
 }
 
 func rollback(file string) Result {
-	r := Result{Condition: "rollback plan", Required: "a file that describes the rollback", Severity: Warning}
-	if file == "" {
-		r.Current, r.Do = "none given", "document how to stop the test and roll back, and pass the file with --rollback-plan FILE"
-		return r
-	}
+	const advice = "document how to stop the test and roll back, and pass the file with --rollback-plan FILE"
+	r := newCheck("rollback plan", "a file that describes the rollback")
 	st, err := os.Stat(file)
 	switch {
+	case file == "":
+		return r.judged("none given", false, advice)
 	case err != nil:
-		r.Current = err.Error()
+		return r.judged(err.Error(), false, advice)
 	case st.IsDir() || st.Size() == 0:
-		r.Current = file + " is empty"
-	default:
-		r.Current, r.Passed = fmt.Sprintf("%s, modified %s", file, st.ModTime().Format(time.DateOnly)), true
-		return r
+		return r.judged(file+" is empty", false, advice)
 	}
-	r.Do = "document how to stop the test and roll back, and pass the file with --rollback-plan FILE"
-	return r
+	return r.judged(fmt.Sprintf("%s, modified %s", file, st.ModTime().Format(time.DateOnly)), true, "")
 }

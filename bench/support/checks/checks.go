@@ -11,9 +11,11 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -38,14 +40,29 @@ type Result struct {
 // unknown is Current for a value that cannot be determined. Such a check passes.
 const unknown = "unknown"
 
+// newCheck returns a check whose value is still unknown, and whose failure is a warning.
+func newCheck(condition, required string) Result {
+	return Result{Condition: condition, Required: required, Current: unknown, Severity: Warning, Passed: true}
+}
+
+// judged returns the check with its value, and with the advice if it has failed.
+func (r Result) judged(current string, passed bool, advice string) Result {
+	r.Current, r.Passed = current, passed
+	if !passed {
+		r.Do = advice
+	}
+	return r
+}
+
+// fatal returns the check with the severity Stop.
+func (r Result) fatal() Result {
+	r.Severity = Stop
+	return r
+}
+
 // Fatal reports whether a fatal check failed.
 func Fatal(all []Result) bool {
-	for _, r := range all {
-		if !r.Passed && r.Severity == Stop {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(r Result) bool { return !r.Passed && r.Severity == Stop })
 }
 
 // Options selects the checks. The zero value checks only the local machine.
@@ -86,20 +103,11 @@ func DataDir(dir string, need int64) []Result {
 
 // Run runs all checks that o selects.
 func Run(ctx context.Context, o Options) []Result {
-	if o.Root == "" {
-		o.Root = "/"
-	}
-	if o.Window == 0 {
-		o.Window = time.Second
-	}
-	if o.NeedSpace == 0 {
-		o.NeedSpace = 1 << 30
-	}
-	s := system{root: o.Root}
-	all := append(s.quick(ctx, o.Window), uring(), openFiles(), lockedMemory(), s.maps())
+	s := system{root: cmp.Or(o.Root, "/")}
+	all := append(s.quick(ctx, cmp.Or(o.Window, time.Second)), uring(), openFiles(), lockedMemory(), s.maps())
 	if o.Dir != "" {
 		all = append(all, s.fileSystem(o.Dir)...)
-		all = append(all, disk(ctx, o.Dir, o.NeedSpace, o.NeedWrite, o.Limits)...)
+		all = append(all, disk(ctx, o.Dir, cmp.Or(o.NeedSpace, 1<<30), o.NeedWrite, o.Limits)...)
 	}
 	if anyRemote(o.Brokers) {
 		all = append(all, clockSynced())

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,17 +36,12 @@ const suspectFlush = 100 * time.Microsecond
 
 // DiskSpace checks the free space in dir. free is -1 if it is unknown.
 func DiskSpace(dir string, need int64) (space Result, free int64) {
-	space = Result{Condition: "free disk space", Required: ">= " + humanize.Bytes(need), Severity: Stop}
+	space = newCheck("free disk space", ">= "+humanize.Bytes(need)).fatal()
 	free, err := freeSpace(dir)
 	if err != nil {
-		space.Current, space.Do = fmt.Sprintf("%s: %v", dir, err), "pass the test's data directory with --dir"
-		return space, -1
+		return space.judged(fmt.Sprintf("%s: %v", dir, err), false, "pass the test's data directory with --dir"), -1
 	}
-	space.Current, space.Passed = humanize.Bytes(free), free >= need
-	if !space.Passed {
-		space.Do = "free some space or shorten the test: a full disk aborts it"
-	}
-	return space, free
+	return space.judged(humanize.Bytes(free), free >= need, "free some space or shorten the test: a full disk aborts it"), free
 }
 
 // disk checks free space, flush latency and write throughput, and with limits, measures those of the volume.
@@ -55,32 +51,25 @@ func disk(ctx context.Context, dir string, needSpace, needWrite int64, limits bo
 	if free < 0 {
 		return all
 	}
-	flush := Result{Condition: "flush of 4 KiB (write and fdatasync)",
-		Required: fmt.Sprintf("median <= %v", maxFlushLatency), Severity: Warning}
-	write := Result{Condition: "disk write speed, flushed", Required: "any", Severity: Warning}
+	flush := newCheck("flush of 4 KiB (write and fdatasync)", fmt.Sprintf("median <= %v", maxFlushLatency))
+	write := newCheck("disk write speed, flushed", "any")
 	if needWrite > 0 {
 		write.Required, write.Severity = ">= "+humanize.Bytes(needWrite)+"/s", Stop
 	}
 	p, err := probe(ctx, dir, free-reservedSpace, limits)
 	if err != nil {
-		flush.Current, flush.Severity, flush.Do = err.Error(), Stop,
-			"the directory is not writable: choose another --dir or fix its permissions"
-		return append(all, flush)
+		return append(all, flush.fatal().judged(err.Error(), false, "the directory is not writable: choose another --dir or fix its permissions"))
 	}
 	median, high := p.flushes[len(p.flushes)/2], p.flushes[len(p.flushes)*99/100]
-	flush.Current, flush.Passed = fmt.Sprintf("median %v, p99 %v", rounded(median), rounded(high)), median <= maxFlushLatency
-	if !flush.Passed {
-		flush.Do = "every acknowledgement waits for a flush: use a local disk, or one with power-loss protection"
-	} else if median < suspectFlush {
+	flush = flush.judged(fmt.Sprintf("median %v, p99 %v", rounded(median), rounded(high)), median <= maxFlushLatency,
+		"every acknowledgement waits for a flush: use a local disk, or one with power-loss protection")
+	if median < suspectFlush {
 		flush.Current += " (very fast: unless the disk has power-loss protection, it may be ignoring flushes)"
 	}
 	if p.bytes > 0 {
-		speed := float64(p.bytes) / p.took.Seconds()
-		write.Current, write.Passed = humanize.Bytes(int64(speed))+"/s", int64(speed) >= needWrite
-		if !write.Passed {
-			write.Do = "the disk is too slow for the test: lower the rate or use a faster disk"
-		}
-		all = append(all, write)
+		speed := int64(float64(p.bytes) / p.took.Seconds())
+		all = append(all, write.judged(humanize.Bytes(speed)+"/s", speed >= needWrite,
+			"the disk is too slow for the test: lower the rate or use a faster disk"))
 	}
 	return append(append(all, flush), p.volume...)
 }
@@ -148,7 +137,7 @@ func fillBlock(b []byte) {
 
 // fileSystem checks the type and mount options of the file system that holds dir.
 func (s system) fileSystem(dir string) []Result {
-	kind := Result{Condition: "file system", Required: "ext4 or xfs", Current: unknown, Severity: Warning, Passed: true}
+	kind := newCheck("file system", "ext4 or xfs")
 	m := s.mountOf(dir)
 	if m == nil {
 		return []Result{kind}
@@ -162,7 +151,6 @@ func (s system) fileSystem(dir string) []Result {
 	default:
 		kind.Passed, kind.Do = false, "only ext4 and xfs are crash-tested; performance and behaviour after a power failure may differ"
 	}
-	options := Result{Condition: "mount options", Required: "flushes reach the disk", Severity: Warning}
 	var notable, advice []string
 	for _, o := range []map[string]string{m.Options, m.SuperOptions} {
 		for k, v := range o {
@@ -189,12 +177,10 @@ func (s system) fileSystem(dir string) []Result {
 		}
 	}
 	slices.Sort(advice)
-	options.Passed, options.Do = len(advice) == 0, strings.Join(slices.Compact(advice), "; ")
 	slices.Sort(notable)
-	if options.Current = strings.Join(slices.Compact(notable), ","); options.Current == "" {
-		options.Current = "defaults"
-	}
-	return []Result{kind, options}
+	current := cmp.Or(strings.Join(slices.Compact(notable), ","), "defaults")
+	options := newCheck("mount options", "flushes reach the disk")
+	return []Result{kind, options.judged(current, len(advice) == 0, strings.Join(slices.Compact(advice), "; "))}
 }
 
 // MountOf returns the mount that holds dir, or nil if that is unknown.
@@ -210,11 +196,7 @@ func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
 	}
-	fs, err := procfs.NewFS(s.path("proc"))
-	if err != nil {
-		return nil
-	}
-	self, err := fs.Self()
+	self, err := readProc(s, procfs.FS.Self)
 	if err != nil {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,25 +32,14 @@ const (
 
 // load samples background CPU use and pressure. The caller must be idle meanwhile.
 func (s system) load(ctx context.Context, window time.Duration) []Result {
-	busy := Result{Condition: busyCPU, Required: fmt.Sprintf("<= %.0f %%", maxBusy*100), Current: unknown,
-		Severity: Warning, Passed: true}
-	steal := Result{Condition: stolenCPU, Required: fmt.Sprintf("<= %.0f %%", maxSteal*100),
-		Current: unknown, Severity: Warning, Passed: true}
+	busy := newCheck(busyCPU, fmt.Sprintf("<= %.0f %%", maxBusy*100))
+	steal := newCheck(stolenCPU, fmt.Sprintf("<= %.0f %%", maxSteal*100))
 	if b, st, ok := s.sampleCPU(ctx, window); ok {
-		busy.Current, busy.Passed = percent(b), b <= maxBusy
-		steal.Current, steal.Passed = percent(st), st <= maxSteal
-		if !busy.Passed {
-			busy.Do = "stop other processes (see top -o %CPU), or rely only on interleaved A/B runs"
-		}
-		if !steal.Passed {
-			steal.Do = "the host is overcommitted: use dedicated CPUs, or rely only on interleaved A/B runs"
-		}
+		busy = busy.judged(percent(b), b <= maxBusy, "stop other processes (see top -o %CPU), or rely only on interleaved A/B runs")
+		steal = steal.judged(percent(st), st <= maxSteal,
+			"the host is overcommitted: use dedicated CPUs, or rely only on interleaved A/B runs")
 	}
-	all := []Result{busy, steal}
-	for _, what := range []string{"cpu", "memory", "io"} {
-		all = append(all, s.pressure(what))
-	}
-	return all
+	return []Result{busy, steal, s.pressure("cpu"), s.pressure("memory"), s.pressure("io")}
 }
 
 const (
@@ -69,27 +59,24 @@ func Contention(all []Result) (signs []string) {
 
 // sampleCPU returns the fractions of CPU time that were busy and stolen during the window.
 func (s system) sampleCPU(ctx context.Context, window time.Duration) (busy, steal float64, ok bool) {
-	before, err := s.cpuTimes()
+	before, err := readProc(s, procfs.FS.Stat)
+	if err != nil || sleep.For(ctx, window) != nil {
+		return 0, 0, false
+	}
+	after, err := readProc(s, procfs.FS.Stat)
 	if err != nil {
 		return 0, 0, false
 	}
-	if sleep.For(ctx, window) != nil {
-		return 0, 0, false
-	}
-	after, err := s.cpuTimes()
-	if err != nil {
-		return 0, 0, false
-	}
-	return shares(before, after)
+	return shares(before.CPUTotal, after.CPUTotal)
 }
 
-func (s system) cpuTimes() (procfs.CPUStat, error) {
+// readProc calls read on the system's /proc.
+func readProc[T any](s system, read func(procfs.FS) (T, error)) (value T, err error) {
 	fs, err := procfs.NewFS(s.path("proc"))
 	if err != nil {
-		return procfs.CPUStat{}, err
+		return value, err
 	}
-	st, err := fs.Stat()
-	return st.CPUTotal, err
+	return read(fs)
 }
 
 func shares(a, b procfs.CPUStat) (busy, steal float64, ok bool) {
@@ -104,92 +91,63 @@ func shares(a, b procfs.CPUStat) (busy, steal float64, ok bool) {
 
 // pressure checks the kernel's pressure stall information (Documentation/accounting/psi.rst).
 func (s system) pressure(what string) Result {
-	r := Result{Condition: "pressure: " + what, Required: fmt.Sprintf("<= %.0f %% of the last 10 s", maxPressure),
-		Current: unknown, Severity: Warning, Passed: true}
-	fs, err := procfs.NewFS(s.path("proc"))
-	if err != nil {
-		return r
-	}
-	psi, err := fs.PSIStatsForResource(what)
+	r := newCheck("pressure: "+what, fmt.Sprintf("<= %.0f %% of the last 10 s", maxPressure))
+	psi, err := readProc(s, func(fs procfs.FS) (procfs.PSIStats, error) { return fs.PSIStatsForResource(what) })
 	if err != nil || psi.Some == nil {
 		return r // a kernel without PSI
 	}
-	r.Current, r.Passed = fmt.Sprintf("%.1f %%", psi.Some.Avg10), psi.Some.Avg10 <= maxPressure
-	if !r.Passed {
-		r.Do = "tasks are already stalling on " + what + ": wait until the machine is idle (cat /proc/pressure/" + what + ")"
-	}
-	return r
+	return r.judged(fmt.Sprintf("%.1f %%", psi.Some.Avg10), psi.Some.Avg10 <= maxPressure,
+		"tasks are already stalling on "+what+": wait until the machine is idle (cat /proc/pressure/"+what+")")
 }
 
 // cpuQuota checks that no cgroup throttles the process below the CPUs that it may run on.
 func (s system) cpuQuota(cpus int) Result {
-	r := Result{Condition: "CPU quota", Required: fmt.Sprintf("none, or >= %d cores", cpus), Current: "none", Severity: Warning}
-	quota := cgroup.CPUQuota(os.DirFS(s.root))
+	quota, current := cgroup.CPUQuota(os.DirFS(s.root)), "none"
 	if !math.IsInf(quota, 1) {
-		r.Current = humanize.Number(quota) + " cores"
+		current = humanize.Number(quota) + " cores"
 	}
-	r.Passed = quota >= float64(cpus)
-	if !r.Passed {
-		r.Do = "the kernel pauses all threads when the quota is spent, which shows as tail latency: " +
-			"remove the CPU limit, or pin the container to cores instead, as with --cpuset-cpus"
-	}
-	return r
+	return newCheck("CPU quota", fmt.Sprintf("none, or >= %d cores", cpus)).judged(current, quota >= float64(cpus),
+		"the kernel pauses all threads when the quota is spent, which shows as tail latency: "+
+			"remove the CPU limit, or pin the container to cores instead, as with --cpuset-cpus")
 }
 
 // fastClocks are the clock sources that can be read without a system call.
 var fastClocks = []string{"tsc", "kvm-clock", "hyperv_clocksource_tsc_page", "arch_sys_counter", "riscv_clocksource"}
 
 func (s system) clockSource() Result {
-	r := Result{Condition: "clock source", Required: "read without a system call",
-		Current: s.line("sys/devices/system/clocksource/clocksource0/current_clocksource"), Severity: Warning}
-	if r.Passed = r.Current == unknown || slices.Contains(fastClocks, r.Current); !r.Passed {
-		r.Do = "each clock read costs about a microsecond; dmesg | grep -i clocksource shows why the kernel stopped using the TSC"
-	}
-	return r
+	clock := s.line("sys/devices/system/clocksource/clocksource0/current_clocksource")
+	return newCheck("clock source", "read without a system call").judged(clock, clock == unknown || slices.Contains(fastClocks, clock),
+		"each clock read costs about a microsecond; dmesg | grep -i clocksource shows why the kernel stopped using the TSC")
 }
 
 func (s system) hugePages() Result {
-	r := Result{Condition: "transparent huge pages", Required: "madvise or never", Current: unknown, Severity: Warning, Passed: true}
-	text := s.line("sys/kernel/mm/transparent_hugepage/enabled")
-	if _, rest, ok := strings.Cut(text, "["); ok {
-		r.Current, _, _ = strings.Cut(rest, "]")
-	}
-	if r.Passed = r.Current != "always"; !r.Passed {
-		r.Do = "kernel memory compaction distorts memory use and tail latency: echo madvise | sudo tee /sys/kernel/mm/transparent_hugepage/enabled"
-	}
-	return r
+	_, rest, _ := strings.Cut(s.line("sys/kernel/mm/transparent_hugepage/enabled"), "[")
+	mode, _, _ := strings.Cut(rest, "]")
+	return newCheck("transparent huge pages", "madvise or never").judged(cmp.Or(mode, unknown), mode != "always",
+		"kernel memory compaction distorts memory use and tail latency: echo madvise | sudo tee /sys/kernel/mm/transparent_hugepage/enabled")
 }
 
 func (s system) swap() Result {
-	r := Result{Condition: "swap in use", Required: "0", Current: unknown, Severity: Warning, Passed: true}
-	fs, err := procfs.NewFS(s.path("proc"))
-	if err != nil {
+	r := newCheck("swap in use", "0")
+	m, err := readProc(s, procfs.FS.Meminfo)
+	switch {
+	case err != nil || m.SwapTotalBytes == nil || m.SwapFreeBytes == nil:
 		return r
-	}
-	m, err := fs.Meminfo()
-	if err != nil || m.SwapTotalBytes == nil || m.SwapFreeBytes == nil {
-		return r
+	case *m.SwapTotalBytes == 0:
+		return r.judged("0 (no swap)", true, "")
 	}
 	used := int64(*m.SwapTotalBytes - *m.SwapFreeBytes)
-	r.Current, r.Passed = humanize.Bytes(used), used == 0
-	if used == 0 && *m.SwapTotalBytes == 0 {
-		r.Current = "0 (no swap)"
-	}
-	if !r.Passed {
-		r.Do = "swapping in during the run distorts latency: free memory, then sudo swapoff -a && sudo swapon -a"
-	}
-	return r
+	return r.judged(humanize.Bytes(used), used == 0,
+		"swapping in during the run distorts latency: free memory, then sudo swapoff -a && sudo swapon -a")
 }
 
 // maps checks the limit on memory mappings per process.
 func (s system) maps() Result {
-	r := Result{Condition: "vm.max_map_count", Required: fmt.Sprintf(">= %d", minMapCount),
-		Current: s.line("proc/sys/vm/max_map_count"), Severity: Warning, Passed: true}
-	if n, err := strconv.ParseInt(r.Current, 10, 64); err == nil && n < minMapCount {
-		r.Passed, r.Do = false, fmt.Sprintf("beyond about %d segments, a broker loads indexes into memory instead of mapping them: sudo sysctl vm.max_map_count=%d",
-			n*3/8, minMapCount) // three quarters of the limit, and two mappings each
-	}
-	return r
+	current := s.line("proc/sys/vm/max_map_count")
+	n, err := strconv.ParseInt(current, 10, 64)
+	return newCheck("vm.max_map_count", fmt.Sprintf(">= %d", minMapCount)).judged(current, err != nil || n >= minMapCount,
+		fmt.Sprintf("beyond about %d segments, a broker loads indexes into memory instead of mapping them: sudo sysctl vm.max_map_count=%d",
+			n*3/8, minMapCount)) // three quarters of the limit, and two mappings each
 }
 
 // uring checks that an io_uring can be created.
@@ -214,57 +172,39 @@ func uring() Result {
 }
 
 func openFiles() Result {
-	r := Result{Condition: "limit of open files", Required: fmt.Sprintf(">= %d", minOpenFiles), Current: unknown,
-		Severity: Warning, Passed: true}
-	n, ok := limit(unix.RLIMIT_NOFILE)
-	if !ok {
-		return r
-	}
-	r.Current, r.Passed = formatLimit(n), n >= minOpenFiles
-	if !r.Passed {
-		r.Do = fmt.Sprintf("each connection and open segment needs a file descriptor: ulimit -n %d, or LimitNOFILE= in the systemd unit", minOpenFiles)
-	}
-	return r
+	return rlimit("limit of open files", unix.RLIMIT_NOFILE, minOpenFiles, func(n int64) string { return fmt.Sprint(n) },
+		fmt.Sprintf("each connection and open segment needs a file descriptor: ulimit -n %d, or LimitNOFILE= in the systemd unit", minOpenFiles))
 }
 
 func lockedMemory() Result {
-	r := Result{Condition: "limit of locked memory", Required: ">= " + humanize.Bytes(minLockedMemory), Current: unknown,
-		Severity: Warning, Passed: true}
-	n, ok := limit(unix.RLIMIT_MEMLOCK)
-	if !ok {
+	return rlimit("limit of locked memory", unix.RLIMIT_MEMLOCK, minLockedMemory, humanize.Bytes,
+		"old kernels count io_uring rings as locked memory: ulimit -l unlimited, or LimitMEMLOCK=infinity in the systemd unit")
+}
+
+// rlimit checks the soft limit of a resource.
+func rlimit(condition string, resource int, least int64, format func(int64) string, advice string) Result {
+	r := newCheck(condition, ">= "+format(least))
+	var l unix.Rlimit
+	if err := unix.Getrlimit(resource, &l); err != nil {
 		return r
 	}
-	r.Current = humanize.Bytes(int64(min(n, 1<<62)))
-	if n == unix.RLIM_INFINITY {
-		r.Current = "unlimited"
+	if l.Cur == unix.RLIM_INFINITY {
+		return r.judged("unlimited", true, "")
 	}
-	if r.Passed = n >= minLockedMemory; !r.Passed {
-		r.Do = "old kernels count io_uring rings as locked memory: ulimit -l unlimited, or LimitMEMLOCK=infinity in the systemd unit"
-	}
-	return r
+	n := int64(min(l.Cur, 1<<62))
+	return r.judged(format(n), n >= least, advice)
 }
 
 // clockSynced checks that the system clock is synchronized.
 func clockSynced() Result {
-	r := Result{Condition: "clock is kept right", Required: "synchronized by NTP or PTP", Current: "yes", Severity: Warning, Passed: true}
-	synced, known := clockState()
-	if !known {
-		r.Current = unknown
+	r := newCheck("clock is kept right", "synchronized by NTP or PTP")
+	switch synced, known := clockState(); {
+	case !known:
 		return r
+	case synced:
+		return r.judged("yes", true, "")
 	}
-	if r.Passed = synced; !r.Passed {
-		r.Current = "no"
-		r.Do = "clock skew distorts latencies measured across machines: run chrony or systemd-timesyncd on all of them"
-	}
-	return r
-}
-
-func limit(which int) (uint64, bool) {
-	var l unix.Rlimit
-	if err := unix.Getrlimit(which, &l); err != nil {
-		return 0, false
-	}
-	return l.Cur, true
+	return r.judged("no", false, "clock skew distorts latencies measured across machines: run chrony or systemd-timesyncd on all of them")
 }
 
 // line returns the first line of a file, or "unknown".
@@ -278,10 +218,3 @@ func (s system) line(name string) string {
 }
 
 func percent(f float64) string { return fmt.Sprintf("%.1f %%", f*100) }
-
-func formatLimit(n uint64) string {
-	if n == unix.RLIM_INFINITY {
-		return "unlimited"
-	}
-	return strconv.FormatUint(n, 10)
-}

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/streambus/streambus/internal/humanize"
 	"github.com/streambus/streambus/wire"
@@ -33,41 +36,36 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 // network measures the ApiVersions round-trip time to a broker and, optionally, the bandwidth.
 func network(ctx context.Context, broker string, secure Dial, bandwidth bool) []Result {
-	r := Result{Condition: "round trip to " + broker, Required: fmt.Sprintf("median <= %v", maxRoundTrip), Severity: Warning}
+	r := newCheck("round trip to "+broker, fmt.Sprintf("median <= %v", maxRoundTrip))
 	if _, _, err := net.SplitHostPort(broker); err != nil {
 		broker = net.JoinHostPort(broker, "9092")
 	}
+	var trips []time.Duration
 	c, err := dial(ctx, broker, secure)
 	if err == nil {
 		defer func() { _ = c.Close() }() // nothing to flush
-		var trips []time.Duration
-		if trips, err = ping(c); err == nil && len(trips) == 1 {
-			r.Current, r.Passed = fmt.Sprintf("at most %v (the listener allows one request)", rounded(trips[0])), trips[0] <= maxRoundTrip
-			if !r.Passed {
-				r.Do = "the only request before authentication includes the setup of its connection: measure on a listener without SASL"
-			}
-		} else if err == nil {
-			median := trips[len(trips)/2]
-			r.Current, r.Passed = fmt.Sprintf("median %v, max %v", rounded(median), rounded(trips[len(trips)-1])), median <= maxRoundTrip
-			if !r.Passed {
-				r.Do = "every acks=all request takes at least this long: run the load closer to the broker, or report the round-trip time with the results"
-			}
-		}
+		trips, err = ping(c)
 	}
 	if err != nil {
-		r.Required, r.Severity = "an ApiVersions response", Stop
-		r.Current, r.Do = err.Error(), "start the broker or correct its host:port; add --tls for a TLS listener"
-		return []Result{r}
+		r.Required = "an ApiVersions response"
+		return []Result{r.fatal().judged(err.Error(), false, "start the broker or correct its host:port; add --tls for a TLS listener")}
+	}
+	if median := trips[len(trips)/2]; len(trips) == 1 {
+		r = r.judged(fmt.Sprintf("at most %v (the listener allows one request)", rounded(median)), median <= maxRoundTrip,
+			"the only request before authentication includes the setup of its connection: measure on a listener without SASL")
+	} else {
+		r = r.judged(fmt.Sprintf("median %v, max %v", rounded(median), rounded(trips[len(trips)-1])), median <= maxRoundTrip,
+			"every acks=all request takes at least this long: run the load closer to the broker, or report the round-trip time with the results")
 	}
 	if !bandwidth {
 		return []Result{r}
 	}
-	b := Result{Condition: "bandwidth with " + broker, Required: "any", Severity: Warning}
-	if sent, received, err := measureBandwidth(c); err != nil {
-		b.Current, b.Do = err.Error(), "the broker did not respond to large Metadata requests: omit --bandwidth"
-	} else {
-		b.Current, b.Passed = fmt.Sprintf("at least %s/s sent and %s/s received", humanize.Bytes(sent), humanize.Bytes(received)), true
+	b := newCheck("bandwidth with "+broker, "any")
+	sent, received, err := measureBandwidth(c)
+	if err != nil {
+		return []Result{r, b.judged(err.Error(), false, "the broker did not respond to large Metadata requests: omit --bandwidth")}
 	}
+	b.Current = fmt.Sprintf("at least %s/s sent and %s/s received", humanize.Bytes(sent), humanize.Bytes(received))
 	return []Result{r, b}
 }
 
@@ -125,16 +123,13 @@ func measureBandwidth(c net.Conn) (sent, received int64, err error) {
 	}
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: "preflight", HasClientID: true}, q)
 	begin := time.Now()
-	wrote := make(chan error, 1)
-	go func() { // ends after the last write or at the deadline of c
-		var err error
-		for range bandwidthRounds {
-			if _, err = c.Write(frame); err != nil {
-				break
-			}
+	var writer errgroup.Group
+	writer.Go(func() (err error) { // ends after the last write or at the deadline of c
+		for i := 0; i < bandwidthRounds && err == nil; i++ {
+			_, err = c.Write(frame)
 		}
-		wrote <- err
-	}()
+		return err
+	})
 	for range bandwidthRounds {
 		response, readErr := wire.ReadFrame(c, maxResponseBytes, nil)
 		if readErr != nil {
@@ -144,9 +139,7 @@ func measureBandwidth(c net.Conn) (sent, received int64, err error) {
 		}
 		received += int64(len(response)) + wire.SizePrefixBytes
 	}
-	if writeErr := <-wrote; err == nil {
-		err = writeErr
-	}
+	err = cmp.Or(err, writer.Wait())
 	if err == io.EOF {
 		err = fmt.Errorf("the broker closed the connection: %w", err)
 	}

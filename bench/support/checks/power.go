@@ -22,15 +22,13 @@ func Power(sys string) []Result {
 
 // frequency evaluates the result of cpufreq.Tree.Read. Policies with the same governor and driver share a result.
 func frequency(s cpufreq.State, err error) []Result {
-	r := Result{Condition: "CPU governor", Required: "performance", Severity: Warning}
+	r := newCheck("CPU governor", "performance")
 	switch {
 	case err != nil:
-		r.Current, r.Severity, r.Do = err.Error(), Stop,
-			"cannot determine the CPU frequency policy: make /sys/devices/system/cpu/cpufreq readable"
-		return []Result{r}
+		return []Result{r.fatal().judged(err.Error(), false,
+			"cannot determine the CPU frequency policy: make /sys/devices/system/cpu/cpufreq readable")}
 	case len(s.Policies) == 0:
-		r.Current, r.Passed = "no cpufreq (virtual machine or firmware-controlled)", true
-		return []Result{r}
+		return []Result{r.judged("no cpufreq (virtual machine or firmware-controlled)", true, "")}
 	}
 	var all []Result
 	for rest := slices.Clone(s.Policies); len(rest) > 0; {
@@ -141,12 +139,9 @@ func idleStates(sys string) []Result {
 			deep[strings.TrimPrefix(filepath.Base(dir), "state")] = true
 		}
 	}
-	r.Passed = len(deep) == 0
-	if !r.Passed {
-		r.Do = fmt.Sprintf("deep idle states add latency under light load; unless tuned already limits them, disable them "+
-			"until the next boot: echo 1 | sudo tee %s/state[%s]/disable", cpus, strings.Join(slices.Sorted(maps.Keys(deep)), ""))
-	}
-	return []Result{r}
+	return []Result{r.judged(r.Current, len(deep) == 0, fmt.Sprintf("deep idle states add latency under light load; "+
+		"unless tuned already limits them, disable them until the next boot: echo 1 | sudo tee %s/state[%s]/disable",
+		cpus, strings.Join(slices.Sorted(maps.Keys(deep)), "")))}
 }
 
 // powerSource checks that a machine with a battery is plugged in.

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +26,7 @@ const (
 // volume measures the values of the broker's two settings for its disk. It overwrites a file of the given size, whose
 // blocks are allocated, so that the file system's journal takes no part.
 func volume(ctx context.Context, name string, size int64) []Result {
-	throughput := Result{Condition: "volume throughput", Required: "any", Severity: Warning, Passed: true}
-	iops := Result{Condition: "volume IOPS", Required: "any", Severity: Warning, Passed: true}
+	throughput, iops := newCheck("volume throughput", "any"), newCheck("volume IOPS", "any")
 	if blocks, err := writeRate(ctx, name, size, probeBlock, throughputWriters); err != nil {
 		throughput.Current = fmt.Sprintf("%s (%v)", unknown, err)
 	} else {
@@ -79,10 +79,9 @@ func writeRate(ctx context.Context, name string, size int64, n, writers int) (fl
 		})
 	}
 	wg.Wait()
-	for _, err := range append(failures, f.Close(), unix.Munmap(block), ctx.Err()) {
-		if err != nil {
-			return 0, err
-		}
+	err = cmp.Or(append(failures, f.Close(), unix.Munmap(block), ctx.Err())...)
+	if err != nil {
+		return 0, err
 	}
 	if done.Load() == 0 {
 		return 0, errors.New("the disk stalled")

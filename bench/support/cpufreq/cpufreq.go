@@ -94,13 +94,11 @@ func (t Tree) Read() (State, error) {
 		p.Governor = strings.TrimSpace(string(b))
 		s.Policies = append(s.Policies, p)
 	}
-	switch {
-	case line(t.cpu("intel_pstate"), "no_turbo") != "":
-		on := line(t.cpu("intel_pstate"), "no_turbo") == "0"
-		s.Boost, s.BoostOff = &on, "echo 1 | sudo tee "+filepath.Join(t.cpu("intel_pstate"), "no_turbo")
-	case line(t.cpu("cpufreq"), "boost") != "":
-		on := line(t.cpu("cpufreq"), "boost") == "1"
-		s.Boost, s.BoostOff = &on, "echo 0 | sudo tee "+filepath.Join(t.cpu("cpufreq"), "boost")
+	for _, turbo := range []struct{ dir, file, off string }{{"intel_pstate", "no_turbo", "1"}, {"cpufreq", "boost", "0"}} {
+		if value := line(t.cpu(turbo.dir), turbo.file); value != "" {
+			s.Boost, s.BoostOff = new(value != turbo.off), "echo "+turbo.off+" | sudo tee "+t.cpu(turbo.dir, turbo.file)
+			break
+		}
 	}
 	return s, nil
 }
@@ -309,26 +307,17 @@ func Explain(err error, command string) error {
 
 // line returns the content of a one-line sysfs file, or "".
 func line(dir, name string) string {
-	b, err := readFile(filepath.Join(dir, name))
-	if err != nil {
-		return ""
-	}
+	b, _ := readFile(filepath.Join(dir, name))
 	return strings.TrimSpace(string(b))
 }
 
 func kHz(dir, name string) int64 {
-	n, err := strconv.ParseInt(line(dir, name), 10, 64)
-	if err != nil {
-		return 0 // unknown
-	}
+	n, _ := strconv.ParseInt(line(dir, name), 10, 64) // 0 if unknown
 	return n
 }
 
-// policyNumber returns 12 for policy12, and -1 for any other form of name.
+// policyNumber returns 12 for policy12, and 0 for any other form of name.
 func policyNumber(dir string) int {
-	n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(dir), "policy"))
-	if err != nil {
-		return -1
-	}
+	n, _ := strconv.Atoi(strings.TrimPrefix(filepath.Base(dir), "policy"))
 	return n
 }
