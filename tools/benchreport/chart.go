@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"html/template"
-	"path"
 	"slices"
 	"strings"
 )
@@ -44,19 +43,16 @@ var panels = []panel{
 // leadCharts draws the first three of the candidates that have results.
 func leadCharts(s set, candidates []panel) (all []chart) {
 	for _, c := range candidates {
-		var p plot
-		for _, r := range s { // The last match counts, which prefers io=uring to io=sync.
-			if match, _ := path.Match(c.bench, r.name); match && r.values[c.theirs] > 0 { // the patterns are valid
-				ours, theirs := "StreamBus", c.side
-				if c.side == "Kafka" {
-					ours, theirs = "StreamBus, which flushes", "Kafka, which does not"
-				}
-				p = plot{c.title, r.unitOf(c.ours), []bar{barOf(r, c.ours, ours, "StreamBus"), barOf(r, c.theirs, theirs, c.side)}}
-			}
+		r := s.lastMatch(c.bench, c.theirs)
+		if r.name == "" || len(all) == 3 {
+			continue
 		}
-		if p.bars != nil && len(all) < 3 {
-			all = append(all, chart{c.title, c.load, template.HTML(p.svg())})
+		ours, theirs := "StreamBus", c.side
+		if c.side == "Kafka" {
+			ours, theirs = "StreamBus, which flushes", "Kafka, which does not"
 		}
+		p := plot{c.title, r.unitOf(c.ours), []bar{barOf(r, c.ours, ours, "StreamBus"), barOf(r, c.theirs, theirs, c.side)}}
+		all = append(all, chart{c.title, c.load, template.HTML(p.svg())})
 	}
 	return all
 }

@@ -70,12 +70,6 @@ func describeName(name string) string {
 
 // labels describes each result without what all of them have in common, which it adds to the title.
 func (g *group) labels() (title string, labels []string) {
-	if g.columns == nil || len(g.results) == 0 {
-		for _, r := range g.results {
-			labels = append(labels, measureTitle(r))
-		}
-		return g.title, labels
-	}
 	shared := func(c string) bool {
 		return len(g.results) > 1 && !slices.ContainsFunc(g.results, func(r result) bool { return !slices.Contains(components(r.tail()), c) })
 	}

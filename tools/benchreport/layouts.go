@@ -94,13 +94,13 @@ func (l *layout) take(s set) (g group, rest set) {
 
 // groups puts each result but the stalls in exactly one group. A family without a layout shows its leading units.
 func (s set) groups() (all []group) {
-	families := s.families()
-	place := func(family string) uint { // -1 wraps around, so a family without a layout comes last
-		return uint(slices.IndexFunc(layouts, func(l layout) bool { return l.family == family }))
+	families := groupBy(s, familyOf)
+	place := func(s set) uint { // -1 wraps around, so a family without a layout comes last
+		return uint(slices.IndexFunc(layouts, func(l layout) bool { return l.family == familyOf(s[0]) }))
 	}
-	slices.SortStableFunc(families, func(a, b string) int { return cmp.Compare(place(a), place(b)) })
-	for _, family := range families {
-		rest := s.under(family)
+	slices.SortStableFunc(families, func(a, b set) int { return cmp.Compare(place(a), place(b)) })
+	for _, rest := range families {
+		family := familyOf(rest[0])
 		if family == "Sustained" || family == "Unflushed" || family == "Peer" {
 			all = append(all, peerGroups(sustainedOrder(rest))...)
 			continue
@@ -129,18 +129,19 @@ func (s set) groups() (all []group) {
 
 // peerGroups groups the results of bench/peers by their load.
 func peerGroups(s set) (all []group) {
-	for _, r := range s {
-		_, title := label(sustainedLoads, r, "load")
-		if title == "" {
-			title = "Short loads (" + describe([]string{"driver=" + part(r.name, "driver"), "durability=" + part(r.name, "streambus")}) + ")"
-		} else if strings.HasPrefix(r.name, "Unflushed/") {
-			title += ", not flushed"
-		}
-		i := slices.IndexFunc(all, func(g group) bool { return g.title == title })
-		if i < 0 {
-			i, all = len(all), append(all, group{title: title})
-		}
-		all[i].results = append(all[i].results, r)
+	for _, results := range groupBy(s, loadTitle) {
+		all = append(all, group{title: loadTitle(results[0]), results: results})
 	}
 	return all
+}
+
+func loadTitle(r result) string {
+	_, title := label(sustainedLoads, r, "load")
+	switch {
+	case title == "":
+		return "Short loads (" + describe([]string{"driver=" + part(r.name, "driver"), "durability=" + part(r.name, "streambus")}) + ")"
+	case familyOf(r) == "Unflushed":
+		return title + ", not flushed"
+	}
+	return title
 }

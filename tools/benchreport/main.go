@@ -2,7 +2,6 @@
 //
 //	benchreport report -o DIR FILE…           a self-contained DIR/benchmarks.html, and DIR/benchmarks.md
 //	benchreport summary FILE…                 the main figures and the targets, for a terminal
-//	benchreport plan -count N BASE            warns if N rounds cannot make a comparison conclusive
 //	benchreport docs                          docs/reference/benchmarks.md, from bench/results
 //	benchreport compare -margin 0.05 BASE NEW the regressions, and a verdict
 //
@@ -31,8 +30,6 @@ Usage:
   benchreport summary [-pool DIR] FILE...
       Print the main figures beside their baselines, and the targets, met or missed.
       -pool adds the rounds in DIR that have the same benchmark, commit, machine, disk and length.
-  benchreport plan [-count 8] [-alpha 0.05] BASE
-      Warn if -count samples of the benchmarks in BASE are too few for compare to be conclusive.
   benchreport docs [-results DIR] [-o DIR]
       Write the manual's benchmarks.md and the README's chart. Default: -results bench/results -o docs/reference.
   benchreport compare [-margin 0.05] [-alpha 0.05] [-removed REGEXP] [-table FILE] BASE NEW
@@ -65,7 +62,7 @@ func main() {
 
 func run(args []string, out, errs io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("want a command: report, summary, docs, plan or compare (see --help)")
+		return errors.New("want a command: report, summary, docs or compare (see --help)")
 	}
 	f := flag.NewFlagSet("benchreport "+args[0], flag.ContinueOnError)
 	f.SetOutput(errs)
@@ -101,16 +98,6 @@ func run(args []string, out, errs io.Writer) error {
 			s = s.withEarlier(earlier)
 		}
 		return writeSummary(s.pooled(), cmp.Or(columns.Of(out), 80), out)
-	case "plan":
-		count := f.Int("count", 8, "samples of each benchmark on each side")
-		alpha := f.Float64("alpha", 0.05, "probability of any false positive over all comparisons")
-		if err := f.Parse(args[1:]); err != nil {
-			return err
-		}
-		if f.NArg() != 1 || *alpha <= 0 || *alpha >= 1 {
-			return errors.New("plan: want one file, and an -alpha between 0 and 1")
-		}
-		return warnIfTooFew(f.Arg(0), *count, *alpha, out)
 	case "docs":
 		results := f.String("results", "bench/results", "directory of results")
 		dir := f.String("o", "docs/reference", "output directory for benchmarks.md")
@@ -138,5 +125,5 @@ func run(args []string, out, errs io.Writer) error {
 		}
 		return g.Report(out)
 	}
-	return fmt.Errorf("unknown command %q: want report, summary, docs, plan or compare (see --help)", args[0])
+	return fmt.Errorf("unknown command %q: want report, summary, docs or compare (see --help)", args[0])
 }

@@ -16,7 +16,7 @@ func TestComparisonShowsWinsAndLosses(t *testing.T) {
 		bench+"steady/measure=e2e-p99-us"+less+"20000 streambus 150000 peer 0.1 x-peer 0.08 x-peer:min 1.2 x-peer:max",
 		bench+"1MB/measure=synced-MB_s/better=more/peer=device 3 400 streambus 450 peer 0.89 x-peer",
 		bench+"1MB/measure=synced-MB_s"+more+"400 streambus 320 peer 1.25 x-peer 1.1 x-peer:min 1.3 x-peer:max",
-		bench+"replicated-bulk/measure=produce-MB_s"+more+"100 streambus 200 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
+		bench+"replicated-bulk/measure=burst-MB_s"+more+"100 streambus 200 peer 0.5 x-peer 0.4 x-peer:min 0.6 x-peer:max",
 		bench+"replicated-bulk/measure=ISR-replicas"+more+"2 streambus 3 peer 0.67 x-peer",
 		bench+"replicated-sustained-tls/measure=sustained-MB_s/better=more/peer=kafka 1 60 streambus 50 peer 1.2 x-peer",
 		bench+"replicated-sustained-tls/measure=sustained-MB_s/better=more/peer=kafka 1 70 streambus 50 peer 1.4 x-peer",

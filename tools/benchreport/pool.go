@@ -21,15 +21,11 @@ func (s set) pooled() (out set) {
 	}
 	for _, lines := range byName {
 		slices.SortStableFunc(lines, func(a, b result) int { return cmp.Compare(b.config["date"], a.config["date"]) })
-		newest, bySetup := lines[0], map[string]set{}
-		for _, r := range lines {
-			if r.code() == newest.code() {
-				bySetup[r.setup()] = append(bySetup[r.setup()], r)
-			}
-		}
-		for setup, same := range bySetup {
+		newest := lines[0]
+		current := slices.DeleteFunc(lines, func(r result) bool { return r.code() != newest.code() })
+		for _, same := range groupBy(current, func(r result) string { return r.setup() }) {
 			one := same.merged()
-			if setup != newest.setup() {
+			if one.setup() != newest.setup() {
 				one.name += otherRun + one.file
 			}
 			out = append(out, one)

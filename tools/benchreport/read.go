@@ -35,7 +35,7 @@ type result struct {
 
 // configKeys lists the facts of a run to show, in order.
 var configKeys = []string{"incomplete", "commit", "changes", "date", "machine", "processor", "cores", "memory", "kernel", "governor",
-	"filesystem", "journal", "fua", "disk", "volume", "go", "load", "preflight", "durability", "memory-before", "page-cache", "settings", "tls",
+	"filesystem", "journal", "fua", "disk", "volume", "go", "load", "preflight", "memory-before", "page-cache", "settings", "tls",
 	"sustained", "burst",
 	"settings-streambus-fsync", "settings-sustained-streambus-page-cache",
 	"settings-kafka", "settings-sustained-kafka-flush", "round", "overload", "warm-up-kafka",
@@ -77,9 +77,6 @@ var (
 
 func newResult(rec *benchfmt.Result, file string) result {
 	name := gomaxprocs.ReplaceAllString(rec.Name.String(), "")
-	if part(name, "load") != "" { // older files do not call their bursts that
-		name = strings.Replace(name, "=produce-MB_s", "=burst-MB_s", 1)
-	}
 	r := result{name: name, outcome: rec.GetConfig("outcome"), pkg: path.Base(rec.GetConfig("pkg")), file: file,
 		cpus: gomaxprocs.FindString(rec.Name.String()), config: map[string]string{}, values: map[string]float64{}}
 	for _, k := range configKeys {
@@ -154,15 +151,22 @@ func (s set) under(prefix string) set {
 	return slices.DeleteFunc(slices.Clone(s), func(r result) bool { return !strings.HasPrefix(r.name+"/", prefix+"/") })
 }
 
-// families returns the distinct first name components, in order of appearance.
-func (s set) families() (out []string) {
-	for _, r := range s {
-		family, _, _ := strings.Cut(r.name, "/")
-		if !slices.Contains(out, family) {
-			out = append(out, family)
+// groupBy splits a list by a key, in order of appearance.
+func groupBy[S ~[]E, E any](list S, key func(E) string) (groups []S) {
+	for _, e := range list {
+		i := slices.IndexFunc(groups, func(g S) bool { return key(g[0]) == key(e) })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
 		}
+		groups[i] = append(groups[i], e)
 	}
-	return out
+	return groups
+}
+
+// familyOf returns the first component of a result's name.
+func familyOf(r result) string {
+	first, _, _ := strings.Cut(r.name, "/")
+	return first
 }
 
 // sameRun reports whether two lines come from one run. Files in different directories may have the same name.
@@ -209,6 +213,17 @@ func (r *result) title() string {
 		return r.tail() + " (" + missed + ")"
 	}
 	return r.tail()
+}
+
+// lastMatch returns the last result that matches a path.Match pattern and has the unit, or an empty one. That prefers
+// io=uring to io=sync.
+func (s set) lastMatch(pattern, unit string) (last result) {
+	for _, r := range s {
+		if match, _ := path.Match(pattern, r.name); match && r.values[unit] > 0 { // the patterns are valid
+			last = r
+		}
+	}
+	return last
 }
 
 // tail returns the name without its family.

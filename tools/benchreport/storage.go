@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/streambus/streambus/internal/columns"
@@ -52,7 +51,7 @@ func storageScreen(s set, width int) (screen string, rest set) {
 	for _, row := range screenRows {
 		cells, found := []string{"  " + row.label}, false
 		for _, c := range row.cells {
-			r := c.find(s)
+			r := s.lastMatch("Storage_"+c.name, c.ratio)
 			found = found || r.name != ""
 			rest = slices.DeleteFunc(rest, func(other result) bool { return other.name == r.name })
 			cells = append(cells, r.figure(c.ours), r.figure(c.theirs), c.spread(r))
@@ -69,7 +68,7 @@ func storageScreen(s set, width int) (screen string, rest set) {
 		}
 	}
 
-	if r := (comparison{name: "Random/*/*/*/*", ratio: "x-bare-reads"}).find(s); part(r.name, "io") == "sync" {
+	if r := s.lastMatch("Storage_Random/*/*/*/*", "x-bare-reads"); part(r.name, "io") == "sync" {
 		screen += "  io_uring was not measured.\n"
 	}
 	if screen != "" {
@@ -84,16 +83,6 @@ func storageScreen(s set, width int) (screen string, rest set) {
 		rest = slices.DeleteFunc(rest, func(r result) bool { return r.name == row.from.name })
 	}
 	return screen, rest
-}
-
-// find returns the last result that has the comparison, which prefers io=uring to io=sync, or an empty one.
-func (c comparison) find(s set) (last result) {
-	for _, r := range s {
-		if ok, _ := path.Match("Storage_"+c.name, r.name); ok && r.values[c.ratio] > 0 {
-			last = r
-		}
-	}
-	return last
 }
 
 // spread formats the ratio with the distance of the farthest round.

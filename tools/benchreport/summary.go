@@ -74,7 +74,7 @@ func (s set) warnings() (all []string) {
 
 // renderTargets renders a table of targets for each load.
 func renderTargets(checks []targetCheck, width int) (text string) {
-	for _, load := range byLoad(checks) {
+	for _, load := range groupBy(checks, func(c targetCheck) string { return c.Load }) {
 		t := table{Title: "Targets for " + load[0].Load, Header: []string{"", "median", "range", "target", ""}}
 		for _, c := range load {
 			t.Rows = append(t.Rows, []string{c.What, c.Result, c.Range, c.Limit, c.Verdict})
@@ -133,16 +133,14 @@ func (g *group) sides() table {
 			t.Header = append(t.Header, peer)
 		}
 	}
-	for _, r := range g.results {
-		what := measureTitle(r)
-		i := slices.IndexFunc(t.Rows, func(row []string) bool { return row[0] == what })
-		if i < 0 {
-			i = len(t.Rows)
-			t.Rows = append(t.Rows, append([]string{what, r.figure("streambus")}, make([]string, len(t.Header)-2)...))
+	for _, metric := range groupBy(g.results, measureTitle) {
+		row := append([]string{measureTitle(metric[0]), metric[0].figure("streambus")}, make([]string, len(t.Header)-2)...)
+		for _, r := range metric {
+			if j := slices.Index(t.Header, peerTitle(r)); j >= 0 {
+				row[j] = r.figure("peer")
+			}
 		}
-		if j := slices.Index(t.Header, peerTitle(r)); j >= 0 {
-			t.Rows[i][j] = r.figure("peer")
-		}
+		t.Rows = append(t.Rows, row)
 	}
 	return t
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"flag"
-	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -76,17 +75,6 @@ func TestSummariesFitAndDoNotDisturbResults(t *testing.T) {
 		}
 		if got, err := readFiles([]string{both}); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: the summary changes the results (%v)", file, err)
-		}
-	}
-}
-
-func TestPlanWarnsOfTooFewRounds(t *testing.T) {
-	base := record(t, t.TempDir(), "b.txt", "2026-01-01T00:00:00Z", "BenchmarkA 1 1 MB/s 1 CPU-s/GB 1 p50-us 1 p99-us")
-	for count, warns := range map[string]bool{"4": true, "5": false} {
-		var out strings.Builder
-		err := run([]string{"plan", "-count", count, base}, &out, io.Discard)
-		if err != nil || strings.Contains(out.String(), "COUNT=5") != warns {
-			t.Errorf("-count %s: %v, %q", count, err, out.String())
 		}
 	}
 }

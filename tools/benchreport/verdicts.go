@@ -123,18 +123,6 @@ func checkTargets(s set) (all []targetCheck) {
 	return all
 }
 
-// byLoad groups checks by their load.
-func byLoad(checks []targetCheck) (loads [][]targetCheck) {
-	for _, c := range checks {
-		i := slices.IndexFunc(loads, func(l []targetCheck) bool { return l[0].Load == c.Load })
-		if i < 0 {
-			i, loads = len(loads), append(loads, nil)
-		}
-		loads[i] = append(loads[i], c)
-	}
-	return loads
-}
-
 // attempted leaves out the targets whose loads have not run.
 func attempted(all []targetCheck) []targetCheck {
 	return slices.DeleteFunc(all, func(c targetCheck) bool { return c.from.file == "" })
