@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/streambus/streambus/bench/bare"
 	"github.com/streambus/streambus/bench/internal/harness"
 	"github.com/streambus/streambus/bench/support/benchrun"
@@ -161,25 +159,11 @@ func (c setup) startProcesses(b testing.TB, settings []string) *server {
 
 // startNodes runs each command under its directory, and waits until all are ready.
 func (c setup) startNodes(b testing.TB, commands []harness.Command, dirs []string) *server {
-	s := &server{}
-	for i, command := range commands {
-		p, err := harness.Start(dirs[i], command)
-		check(b, err)
-		s.nodes = append(s.nodes, p)
-	}
-	s.Process, s.Addr = s.nodes[0], c.certificates(b).Addr(s.nodes[0].Addr)
-	s.stop = func() error { return s.each((*harness.Process).Stop) }
-	check(b, s.each(func(p *harness.Process) error { return p.AwaitReady(b.Context()) }))
-	return s
-}
-
-// each calls f for all nodes concurrently.
-func (s *server) each(f func(*harness.Process) error) error {
-	var all errgroup.Group
-	for _, p := range s.nodes {
-		all.Go(func() error { return f(p) })
-	}
-	return all.Wait()
+	nodes, err := harness.StartAll(dirs, commands, c.certificates(b))
+	check(b, err)
+	check(b, harness.Each(nodes, func(p *harness.Process) error { return p.AwaitReady(b.Context()) }))
+	stop := func() error { return harness.Each(nodes, (*harness.Process).Stop) }
+	return &server{Process: nodes[0], nodes: nodes, Addr: nodes[0].Addr, stop: stop}
 }
 
 // startDedicated starts a process that stops with the benchmark.

@@ -136,65 +136,58 @@ benchmark-schemas: ## the schema registry: lookup, registration, loading and val
 benchmark-tier: ## tiered storage against a bare client, on SeaweedFS (.ci/install e2e); MIB=640
 	@$(call FEATURE,tier,^Benchmark(Tier|Backup)_,1x,./broker/tests/tier -args -tier.s3 $(if $(MIB),-tier.mib=$(MIB)))
 
-.PHONY: benchmark-peers
-benchmark-peers: BENCHTIME ?= 1s
-benchmark-peers: COUNT ?= 3
-benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 80 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
-	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
+.PHONY: install-peers
+install-peers:
 	sh bench/peers/install.sh
+
+benchmark-peers benchmark-replicated benchmark-tls: BENCHTIME ?= 1s
+benchmark-peers benchmark-replicated benchmark-tls benchmark-scenarios: COUNT ?= 3
+
+.PHONY: benchmark-peers
+benchmark-peers: MIB ?= 3200
+benchmark-peers: build install-peers ## short, bulk and steady loads against Apache Kafka, NATS JetStream and the raw device, about 80 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=steady,steady-wide,1MB,stock,memory SETTLE=2.5s IDLE=1m OTHER=path/streambus VOLUME=cloud RECORD=1
+	@echo '== peers: the same disk, payloads and programs, in interleaved rounds'
 	@$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(SETTLE),-settle $(SETTLE)) $(if $(IDLE),-idle $(IDLE)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
 .PHONY: benchmark-replicated
-benchmark-replicated: BENCHTIME ?= 1s
-benchmark-replicated: COUNT ?= 3
 benchmark-replicated: MIB ?= 1024
-benchmark-replicated: build ## latency and throughput of three brokers against three Apache Kafka nodes, about 12 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+benchmark-replicated: build install-peers ## latency and throughput of three brokers against three Apache Kafka nodes, about 12 minutes; BENCHTIME=1s COUNT=3 MIB=1024 SETTLE=2.5s KAFKA_JARS=dir RECORD=1
 	@echo '== replicated: two warmed-up clusters on the same disk, in interleaved rounds'
-	sh bench/peers/install.sh
 	@$(KEPT) -name replicated -exec -- bin/peers -loads replicated -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(SETTLE),-settle $(SETTLE)) kafka
 
 .PHONY: benchmark-tls
-benchmark-tls: BENCHTIME ?= 1s
-benchmark-tls: COUNT ?= 3
 benchmark-tls: LOADS ?= stock,sustained-stock,sustained-1MB,catch-up,rate-1KiB,steady
 benchmark-tls: TLS_PEERS = bin/peers -tls -round $(BENCHTIME) -count $(COUNT) $(if $(SETTLE),-settle $(SETTLE))
-benchmark-tls: build ## one broker and three replicas against Apache Kafka, with TLS on every listener, about 50 minutes; BENCHTIME=1s COUNT=3 MIB=3200 LOADS=stock,steady SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+benchmark-tls: build install-peers ## one broker and three replicas against Apache Kafka, with TLS on every listener, about 50 minutes; BENCHTIME=1s COUNT=3 MIB=3200 LOADS=stock,steady SETTLE=2.5s KAFKA_JARS=dir RECORD=1
 	@echo '== TLS: one broker each, and then clusters of three'
-	sh bench/peers/install.sh
 	@$(KEPT) -name tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),3200) -loads $(LOADS) kafka
 	@$(KEPT) -name replicated-tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),1024) -loads replicated kafka
 
 .PHONY: benchmark-scenarios
 benchmark-scenarios: BENCHTIME ?= 30s
-benchmark-scenarios: COUNT ?= 3
 benchmark-scenarios: WARMUP ?= 10m
-benchmark-scenarios: build ## the throughput, spike, soak and stress scenarios on three brokers against three Apache Kafka nodes, up to 30 minutes; BENCHTIME=30s COUNT=3 WARMUP=10m BENCH=regexp SETTLE=2.5s KAFKA_JARS=dir RECORD=1
+benchmark-scenarios: build install-peers ## the throughput, spike, soak and stress scenarios on three brokers against three Apache Kafka nodes, up to 30 minutes; BENCHTIME=30s COUNT=3 WARMUP=10m BENCH=regexp SETTLE=2.5s KAFKA_JARS=dir RECORD=1
 	@echo '== scenarios: two warmed-up clusters on the same disk, in interleaved rounds'
-	sh bench/peers/install.sh
 	@$(KEPT) -name scenarios -exec -- bin/peers -loads scenarios -round $(BENCHTIME) -count $(COUNT) -warm-up $(WARMUP) -mib 1024 $(if $(value BENCH),-bench '$(value BENCH)') $(if $(SETTLE),-settle $(SETTLE)) kafka
 
 .PHONY: benchmark-share
 benchmark-share: COUNT ?= 5
-benchmark-share: build ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
+benchmark-share: build install-peers ## share group throughput against Apache Kafka, under two minutes; COUNT=5 KAFKA_JARS=dir RECORD=1
 	@echo '== share groups: one broker each, median of $(COUNT) interleaved rounds'
-	sh bench/peers/install.sh
 	@$(KEPT) -name share -- -run '^$$' -bench '^BenchmarkShare_Kafka$$' -benchtime 1x -timeout 10m ./bench \
 		-args -kafka="$(abspath $(or $(KAFKA_JARS),bin/peers-kafka))" -share.rounds=$(COUNT)
 
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5
-benchmark-codecs: build ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
+benchmark-codecs: build install-peers ## CPU cost of validating compressed batches, against Apache Kafka, about 3 minutes; COUNT=5 RECORD=1
 	@echo '== codecs: StreamBus with and without compressed.records.check, and Kafka'
-	sh bench/peers/install.sh
 	@$(KEPT) -name codecs -exec -- bin/peers -loads codecs -count $(COUNT) $(if $(MIB),-mib $(MIB)) kafka
 
 .PHONY: benchmark-sweep
 benchmark-sweep: BENCHTIME ?= 20s
 benchmark-sweep: OUT ?= bin/benchmarks/sweep
-benchmark-sweep: build ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir RECORD=1 (also writes docs/sweep.svg)
+benchmark-sweep: build install-peers ## chart latency against throughput for StreamBus and Apache Kafka, about 15 minutes; BENCHTIME=20s OUT=dir SWEEP='--rates 5k/s,20k/s --repeat 6' KAFKA_JARS=dir RECORD=1 (also writes docs/sweep.svg)
 	@echo '== sweep: one warmed-up broker each on the same disk, in interleaved runs'
-	sh bench/peers/install.sh
 	@$(KEPT) -name sweep -exec -- bin/peers -loads sweep -round $(BENCHTIME) $(if $(MIB),-mib $(MIB)) -out $(OUT) $(if $(SWEEP),-sweep '$(SWEEP)') kafka
 	@$(if $(RECORD),cp $(OUT)/sweep.svg docs/sweep.svg)
 

@@ -73,12 +73,12 @@ func (s *server) writtenBack(b testing.TB, c benchrun.Case) benchrun.Case {
 		}
 		running, err := s.CPU()
 		begin := time.Now()
-		check(b, errors.Join(err, s.each((*harness.Process).Shutdown), bare.Flush(scratch)))
+		check(b, errors.Join(err, harness.Each(s.nodes, (*harness.Process).Shutdown), bare.Flush(scratch)))
 		r.Elapsed += time.Since(begin)
 		r.CPU += s.State().UserTime() + s.State().SystemTime() - running
 
 		q.Exhaust() // a new client and a new topic need not recover from the restart
-		return r, s.each(func(p *harness.Process) error { return errors.Join(p.Restart(), p.AwaitReady(b.Context())) })
+		return r, harness.Each(s.nodes, func(p *harness.Process) error { return errors.Join(p.Restart(), p.AwaitReady(b.Context())) })
 	}
 	c.Figures = func(out bare.Samples, r *bare.Run) {
 		figures(out, r)

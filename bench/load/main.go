@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -115,13 +114,10 @@ func runScript(ctx context.Context, program string, line []string, dir string, o
 	cmd := command.New(ctx, program, line...)
 	cmd.WaitDelay = 30 * time.Second
 	output, err := cmd.CombinedOutput()
-	code := 0
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
-		code = exit.ExitCode()
-	} else if err != nil {
+	if cmd.ProcessState == nil {
 		return fmt.Errorf("%w (make build)", err)
 	}
+	code := cmd.ProcessState.ExitCode()
 	meaning, ok := outcomes[code]
 	if !ok {
 		return fmt.Errorf("%s exited with code %d:\n%s", line[1], code, output)

@@ -81,17 +81,16 @@ func (p *producer) run(next func() (time.Time, bool)) error {
 // consumer reads all partitions of a bulk load.
 type consumer struct {
 	*harness.Consumer
-	conn    *harness.Conn
-	records atomic.Int64 // read so far
+	conn *harness.Conn
 }
 
 func (c *consumer) run(want int64) error {
-	for c.records.Load() < want {
+	for want > 0 {
 		got, err := c.Fetch(c.conn)
 		if err != nil {
 			return err
 		}
-		c.records.Add(got.Records)
+		want -= got.Records
 	}
 	return nil
 }

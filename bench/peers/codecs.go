@@ -89,13 +89,13 @@ func (s *suite) codecs(ctx context.Context, out io.Writer) error {
 func (s *suite) codecCost(ctx context.Context, side codecSide, events eventBatch) (cost float64, err error) {
 	b := side.broker
 	err = s.isolated(ctx, b, func(ctx context.Context) error {
-		topic := harness.Topic{Name: b.topicName(), Partitions: 1, Settings: side.settings}
-		if err := createTopic(ctx, b.Addr, topic); err != nil {
+		topic, err := b.topic(ctx, 1, side.settings...)
+		if err != nil {
 			return err
 		}
 		f := &bulkLoad{stretch: stretch{total: max(s.bytes/codecDivisor/events.plain, 1)}}
 		defer f.close()
-		p, err := f.producer(b.Addr, harness.Prebuilt(topic.Name, 0, events.Batch), inFlight)
+		p, err := f.producer(b.Addr, harness.Prebuilt(topic, 0, events.Batch), inFlight)
 		if err != nil {
 			return err
 		}

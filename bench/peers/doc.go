@@ -10,8 +10,7 @@
 //
 //	side.go        a broker with one durability setting
 //	driver.go      full clients in this process: franz-go and nats.go
-//	tools.go       Kafka's perf tools, and loadscript
-//	short.go       short loads for every side: one client at full speed and at a fixed rate, tools, memory, idle CPU
+//	short.go       short loads for every side: one client at full speed and at a fixed rate, memory, idle CPU
 //	sustained.go   sustained loads for StreamBus and Kafka, each with and without flushing, and for the baseline
 //	steady.go      latency at a steady rate, with rolls and retention, and the floor that the disk sets for it
 //	catchup.go     a consumer that reads a backlog from the disk

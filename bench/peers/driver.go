@@ -27,8 +27,8 @@ const (
 // settings is printed above the results.
 const settings = "short loads: records of 1 KiB, half random; one topic with one partition, or one stream; " +
 	"kgo: acks=all, no compression, at full speed linger 5 ms and 4,000 unacknowledged records, at a fixed rate linger 0; " +
-	"nats.go: PublishAsync with 4,000 unacknowledged; Kafka's tools: 10 partitions, defaults; " +
-	"loadscript: bench/peers/peer.star; bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, " +
+	"nats.go: PublishAsync with 4,000 unacknowledged; " +
+	"bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, " +
 	"acks=all, random records of 1,000 bytes; stock load: 64 idempotent producers, 200 partitions, 8 batches of 16 records " +
 	"per request; rate loads: kgo, 4 partitions; steady loads: 12 idempotent producers, batches of 16 records, 8 per request " +
 	"(steady-wide: 20), one consumer with a fetch session; codecs: JSON in batches of 64 KiB, one connection, 5 requests in flight"
@@ -64,19 +64,16 @@ func openKafka(addr string) driver { return &kafkaDriver{addr: addr} }
 
 func (d *kafkaDriver) close() {}
 
+// create returns when the partitions have leaders, because a client that sees none backs off.
 func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int, settings ...string) error {
-	return createTopic(ctx, d.addr, harness.Topic{Name: topic, Partitions: partitions, Settings: settings})
-}
-
-// createTopic returns when the partitions have leaders, because a client that sees none backs off.
-func createTopic(ctx context.Context, addr string, t harness.Topic) error {
-	if err := harness.CreateTopic(addr, t); err != nil {
+	t := harness.Topic{Name: topic, Partitions: partitions, Settings: settings}
+	if err := harness.CreateTopic(d.addr, t); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
-		err := harness.CheckLeader(addr, t)
+		err := harness.CheckLeader(d.addr, t)
 		if err == nil || sleep.For(ctx, 10*time.Millisecond) != nil {
 			return err
 		}

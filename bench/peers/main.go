@@ -30,23 +30,22 @@ func main() { command.Main("peers", run) }
 // plan is the parsed command line.
 type plan struct {
 	paths
-	peers         []string
-	round         time.Duration
-	idleTime      time.Duration // of the memory load
-	count         int
-	limit         time.Duration // for repeating what the load release leaves undecided
-	cells         regexp.Regexp // selects among the loads of release and scenarios
-	warmUpLimit   time.Duration // of the load scenarios
-	bytes         int64         // per bulk load
-	burst         int64         // bytes before a sustained load is measured
-	tls           bool
-	loads         []string
-	baselineLoads []string
-	fill          bool
-	settleTime    time.Duration
-	sweepFlags    string // for loadscript sweep, separated by spaces
-	sweepDir      string
-	table         string // the file for all rows of the load release
+	peers       []string
+	round       time.Duration
+	idleTime    time.Duration // of the memory load
+	count       int
+	limit       time.Duration // for repeating what the load release leaves undecided
+	cells       regexp.Regexp // selects among the loads of release and scenarios
+	warmUpLimit time.Duration // of the load scenarios
+	bytes       int64         // per bulk load
+	burst       int64         // bytes before a sustained load is measured
+	tls         bool
+	loads       []string
+	fill        bool
+	settleTime  time.Duration
+	sweepFlags  string // for loadscript sweep, separated by spaces
+	sweepDir    string
+	table       string // the file for all rows of the load release
 }
 
 // only reports whether the run consists of one load.
@@ -92,7 +91,6 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	f.StringVar(&p.sweepFlags, "sweep", "", "further flags for loadscript sweep, such as --rates and --repeat")
 	f.StringVar(&p.sweepDir, "out", "bin/benchmarks/sweep", "directory for the chart and the reports of the sweep")
 	f.StringVar(&p.table, "table", "", "`file` for the figures of all rows of the load release")
-	baselineLoads := f.String("baseline-loads", "stock", "sustained loads that -baseline runs")
 	bin := f.String("bin", "bin", "directory with streambus, loadscript and peers-kafka (or set KAFKA_JARS)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
@@ -101,8 +99,8 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 		return nil, errors.New("want a positive -round, -count and -burst, and a -mib of at least 16")
 	}
 	p.burst = *burst << 20
-	p.bytes, p.loads, p.baselineLoads, p.peers = *mib<<20, strings.Split(*loads, ","), strings.Split(*baselineLoads, ","), f.Args()
-	for _, name := range slices.Concat(p.loads, p.baselineLoads) {
+	p.bytes, p.loads, p.peers = *mib<<20, strings.Split(*loads, ","), f.Args()
+	for _, name := range p.loads {
 		if known := slices.Concat(all, optional); !slices.Contains(known, name) {
 			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(known, ", "))
 		}
@@ -118,9 +116,6 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	if slices.Contains(p.loads, releaseLoad) && (len(p.loads) > 1 || p.baseline == "") {
 		return nil, errors.New("the load release compares two builds: run it without other loads, and name the older build with -baseline")
 	}
-	if slices.Contains(p.baselineLoads, codecsLoad) {
-		return nil, errors.New("the load codecs has no baseline: select the other build with -bin")
-	}
 	for _, name := range p.peers {
 		if name != "kafka" && name != "nats" && name != "none" {
 			return nil, fmt.Errorf("%s: no such peer; want kafka, nats or none", name)
@@ -128,14 +123,9 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	}
 	p.streambus, p.loadscript = filepath.Join(*bin, "streambus"), filepath.Join(*bin, "loadscript")
 	p.jars = cmp.Or(os.Getenv("KAFKA_JARS"), filepath.Join(*bin, "peers-kafka"))
-	if err := p.kafkaMissing(); err != nil {
-		if len(p.peers) == 0 {
-			fmt.Fprintf(errs, "skipping Kafka: %v\n", err)
-			p.peers = []string{"nats"}
-		}
-		if slices.Contains(p.loads, shortLoads) {
-			fmt.Fprintln(errs, "skipping Kafka's perf tools")
-		}
+	if err := p.kafkaMissing(); err != nil && len(p.peers) == 0 {
+		fmt.Fprintf(errs, "skipping Kafka: %v\n", err)
+		p.peers = []string{"nats"}
 	}
 	var err error
 	p.self, err = os.Executable()

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"path/filepath"
 	"strings"
@@ -66,28 +65,6 @@ func TestEachSideIsWarmedUp(t *testing.T) {
 		if c.bytes <= 1<<30 {
 			t.Errorf("%d values at a time: %d bytes are written", atOnce, c.bytes)
 		}
-	}
-}
-
-func TestToolOutputIsParsed(t *testing.T) {
-	const output = "5 records sent, 1.0 records/sec (9.00 MB/sec), 7.83 ms avg latency\n200000 records sent, 50890.5 records/sec " +
-		"(49.70 MB/sec), 7.83 ms avg latency, 268.00 ms max latency, 3 ms 50th, 22 ms 95th, 61 ms 99th, 90 ms 99.9th.\n"
-	if r, err := parseProduced(output, 200_000); err != nil || r != 50890.5 {
-		t.Errorf("producer: %v, %v", r, err)
-	}
-	if _, err := parseProduced(output, 200_001); err == nil {
-		t.Error("no error for a record that was not sent")
-	}
-	m := consumed.FindStringSubmatch("start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms\n2026-11-25 23:00:00:123, 2026-11-25 23:00:04:456, 195.3125, 45.0768, 200000, 46158.5506, 3461, 872, 223.9822, 229357.7982\n")
-	if m == nil || m[2] != "45.0768" || m[3] != "200000" {
-		t.Errorf("consumer: %q", m)
-	}
-	line, err := benchLine("script: x\nBenchmarkLoad/scenario=peer/stage=up 5 7 p50-ns\nBenchmarkLoad/scenario=peer/stage=all 4000 1998.5 records/s 1640447 p50-ns\n")
-	if err != nil || math.Round(line["p50-sec"][0]*1e9) != 1640447 || line["records/s"][0] != 1998.5 {
-		t.Errorf("loadscript: %v, %v", line, err)
-	}
-	if _, err := benchLine("script: x\n"); err == nil {
-		t.Error("no error for a missing result line")
 	}
 }
 

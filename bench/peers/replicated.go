@@ -53,13 +53,13 @@ func (p *paths) clusters() []side {
 	const offsets = "offsets.topic.replication.factor=3"
 	ours, theirs := append(p.certs.Settings(true), minISR), append(p.kafkaTLS(true), minISR, offsets)
 	return []side{
-		{name: streambus, settings: "defaults, " + minISR, open: openCluster, kafka: true, sustained: true,
-			cluster: func() ([]harness.Command, error) {
+		{name: streambus, settings: "defaults, " + minISR, open: openCluster, sustained: true,
+			commands: func() ([]harness.Command, error) {
 				return harness.StreamBusCluster(p.streambus, replicas, ours...)
 			}},
-		{name: "kafka", open: openCluster, kafka: true, sustained: true,
+		{name: "kafka", open: openCluster, sustained: true,
 			settings: "defaults, three nodes (KRaft, combined mode) with an inter-broker listener, " + minISR + " " + kafkaSettings,
-			cluster: func() ([]harness.Command, error) {
+			commands: func() ([]harness.Command, error) {
 				return harness.KafkaCluster(p.jars, replicas, theirs...)
 			}},
 	}
@@ -113,9 +113,7 @@ func (s *suite) fullSpeed(ctx context.Context, b *broker, d *clusterDriver, l lo
 		return nil, err
 	}
 	got, mb := figures{measure: float64(s.bytes) / 1e6 / time.Since(records.began).Seconds()}, float64(burst+s.bytes)/1e6
-	err = cost.finish(got, mb, cpu)
-	got["synced"] = mb / time.Since(cost.begin).Seconds()
-	return got, err
+	return got, cost.finish(got, mb, cpu)
 }
 
 // clusterDriver is the driver for topics with three replicas.

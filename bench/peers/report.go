@@ -36,20 +36,14 @@ var shortPeers = map[string][]string{
 	pageCache: {"kafka", "nats"},
 }
 
-var latencies = []measure{{"ack-p50", "us", "less"}, {"ack-p99", "us", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p99", "us", "less"}}
-
 // shortMeasures lists the short loads' metrics by driver, in output order.
 var shortMeasures = []struct {
 	driver   string
 	measures []measure
 }{
 	{"client", []measure{{"produce", "MB_s", "more"}, {"produce-CPU", "s_Mrecord", "less"}, {"consume", "MB_s", "more"},
-		{"consume-CPU", "s_Mrecord", "less"}}},
-	{"client", latencies},
-	{"client", []measure{{"rate-CPU", "s_Mrecord", "less"}}},
-	{"kafka-producer-perf-test", []measure{{"produce", "MiB_s", "more"}}},
-	{"kafka-consumer-perf-test", []measure{{"consume", "MiB_s", "more"}}},
-	{"loadscript", latencies},
+		{"consume-CPU", "s_Mrecord", "less"}, {"ack-p50", "us", "less"}, {"ack-p99", "us", "less"},
+		{"e2e-p50", "us", "less"}, {"e2e-p99", "us", "less"}, {"rate-CPU", "s_Mrecord", "less"}}},
 	{"all", []measure{{"RSS", "MiB", "less"}, {"start", "s", "less"}, {"idle-CPU", "pct", "less"}}},
 }
 

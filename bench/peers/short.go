@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -70,10 +69,8 @@ func (m *meter) all(ctx context.Context) (err error) {
 	if err := m.latency(ctx); err != nil {
 		return err
 	}
-	if m.got["RSS/all"], err = m.b.MemoryMiB(); err != nil || !m.b.kafka {
-		return err
-	}
-	return m.programs(ctx)
+	m.got["RSS/all"], err = m.b.MemoryMiB()
+	return err
 }
 
 // warmBytes returns the warm-up volume. By default it exceeds the 1 GiB that StreamBus's commit log has before a burst
@@ -139,34 +136,6 @@ func (m *meter) latency(ctx context.Context) error {
 	m.got["rate-CPU/client"] = cores / rate * 1e6
 	for name, all := range map[string][]time.Duration{"ack": acks, "e2e": received} {
 		m.got[name+"-p50/client"], m.got[name+"-p99/client"] = percentile(all, 50), percentile(all, 99)
-	}
-	return nil
-}
-
-// programs measures the broker with Kafka's perf tools, if they are installed, and with loadscript.
-func (m *meter) programs(ctx context.Context) error {
-	if m.kafkaMissing() == nil {
-		topic, err := m.b.topic(ctx, 10)
-		if err != nil {
-			return err
-		}
-		records := int(min(100_000, m.bytes/recordBytes))
-		produced, consumed, err := m.perfTools(ctx, m.b.Addr, topic, records)
-		if err != nil {
-			return err
-		}
-		m.got["produce/kafka-producer-perf-test"], m.got["consume/kafka-consumer-perf-test"] = produced, consumed
-	}
-	line, err := m.script(ctx, m.b.Addr, m.b.Dir, max(m.round, 2*time.Second)) // enough samples for a p99
-	if err != nil {
-		return err
-	}
-	for name, unit := range map[string]string{"ack-p50": "p50-sec", "ack-p99": "p99-sec", "e2e-p50": "e2e-p50-sec", "e2e-p99": "e2e-p99-sec"} {
-		v, ok := line[unit]
-		if !ok {
-			return fmt.Errorf("loadscript did not measure %s: increase BENCHTIME", unit)
-		}
-		m.got[name+"/loadscript"] = v[0] * 1e6
 	}
 	return nil
 }

@@ -10,21 +10,16 @@ import (
 
 // side is a broker or a cluster with one durability setting.
 type side struct {
-	name      string // streambus-fsync, kafka, …
-	settings  string // description of the non-default settings
-	command   harness.Command
-	cluster   func() ([]harness.Command, error) // replaces command
+	name      string                            // streambus-fsync, kafka, …
+	settings  string                            // description of the non-default settings
+	commands  func() ([]harness.Command, error) // of its processes
 	open      func(addr string) driver
-	kafka     bool // Kafka-compatible, so Kafka's tools and loadscript can drive it
 	sustained bool // takes part in the sustained loads
 }
 
-// commands returns the command of each of the side's processes.
-func (x *side) commands() ([]harness.Command, error) {
-	if x.cluster != nil {
-		return x.cluster()
-	}
-	return []harness.Command{x.command}, nil
+// alone returns the commands of a side with one process.
+func alone(command harness.Command) func() ([]harness.Command, error) {
+	return func() ([]harness.Command, error) { return []harness.Command{command}, nil }
 }
 
 // Names of special sides. The device and the bare server have no process.
@@ -63,17 +58,17 @@ func (p *paths) sides() []side {
 	ours, theirs := append(p.certs.Settings(false), retentionCheck), append(p.kafkaTLS(false), retentionCheck)
 	return []side{
 		{name: streambus, settings: "defaults, " + retentionCheck,
-			command: harness.StreamBus(p.streambus, ours...), open: openKafka, kafka: true, sustained: true},
+			commands: alone(harness.StreamBus(p.streambus, ours...)), open: openKafka, sustained: true},
 		{name: pageCache, settings: harness.PageCache + " " + retentionCheck,
-			command: harness.StreamBus(p.streambus, harness.PageCache, retentionCheck), open: openKafka, kafka: true},
+			commands: alone(harness.StreamBus(p.streambus, harness.PageCache, retentionCheck)), open: openKafka},
 		{name: "kafka", settings: "defaults, one node (KRaft), " + retentionCheck + " " + kafkaSettings,
-			command: harness.Kafka(p.jars, theirs...), open: openKafka, kafka: true, sustained: true},
+			commands: alone(harness.Kafka(p.jars, theirs...)), open: openKafka, sustained: true},
 		{name: kafkaFlush, settings: "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka",
-			command: harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck), open: openKafka, kafka: true},
-		{name: "nats", settings: "JetStream, file storage, defaults (a flush every 2 minutes)", command: p.nats(), open: openNATS},
-		{name: "nats-sync", settings: "JetStream, file storage, sync_interval: always", command: p.nats("always"), open: openNATS},
+			commands: alone(harness.Kafka(p.jars, "log.flush.interval.messages=1", retentionCheck)), open: openKafka},
+		{name: "nats", settings: "JetStream, file storage, defaults (a flush every 2 minutes)", commands: alone(p.nats()), open: openNATS},
+		{name: "nats-sync", settings: "JetStream, file storage, sync_interval: always", commands: alone(p.nats("always")), open: openNATS},
 		{name: baseline, settings: "another streambus program, defaults, " + retentionCheck,
-			command: harness.StreamBus(p.baseline, ours...), open: openKafka, kafka: true, sustained: true},
+			commands: alone(harness.StreamBus(p.baseline, ours...)), open: openKafka, sustained: true},
 	}
 }
 

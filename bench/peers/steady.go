@@ -55,8 +55,7 @@ type steadyLoad struct {
 	connections
 	senders   []*producer
 	index     map[harness.ProducerID]int // into senders
-	consumer  *harness.Consumer
-	fetches   *harness.Conn
+	consumer  consumer
 	delivered int // batches that the consumer has received
 }
 
@@ -110,9 +109,9 @@ func (f *steadyLoad) connect(ctx context.Context, b *broker) (err error) {
 		}
 		f.senders, f.index[id] = append(f.senders, p), i
 	}
-	f.consumer = harness.NewConsumer(topic, 0, f.partitions, 1<<20)
+	f.consumer.Consumer = harness.NewConsumer(topic, 0, f.partitions, 1<<20)
 	f.consumer.UseSession()
-	f.fetches, err = f.dial(b.Addr)
+	f.consumer.conn, err = f.dial(b.Addr)
 	return err
 }
 
@@ -157,8 +156,7 @@ func (f *steadyLoad) run(ctx context.Context, requests int, watch func(time.Dura
 			abort(errOverloaded)
 		}
 	}
-	c := &consumer{Consumer: f.consumer, conn: f.fetches}
-	g.Go(func() error { return c.run(int64(requests) * f.requestRecords()) })
+	g.Go(func() error { return f.consumer.run(int64(requests) * f.requestRecords()) })
 	if err := g.Wait(); err != nil {
 		return nil, context.Cause(ctx)
 	}

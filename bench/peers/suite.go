@@ -36,63 +36,39 @@ type broker struct {
 	warm             bool
 }
 
-// start starts a side for the whole run, and records its startup time.
+// start starts a side for the whole run, and records the time until it has acknowledged its first record. After an error
+// too, the caller must call stop.
 func (s *suite) start(ctx context.Context, x *side) error {
-	b, startup, err := s.launch(ctx, x)
+	commands, err := x.commands()
 	if err != nil {
 		return err
 	}
-	s.brokers = append(s.brokers, b)
-	s.note(0, x.name, figures{"start/all": startup.Seconds()})
-	return nil
-}
-
-// launch starts a side, and returns it with the time until it has acknowledged its first record.
-func (s *suite) launch(ctx context.Context, x *side) (*broker, time.Duration, error) {
-	commands, err := x.commands()
+	nodes, err := harness.StartAll(slices.Repeat([]string{s.root}, len(commands)), commands, s.certs)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
-	b := &broker{side: x}
-	for _, command := range commands {
-		node, err := harness.Start(s.root, command)
-		if err != nil {
-			return nil, 0, errors.Join(err, b.kill())
-		}
-		node.Addr = s.certs.Addr(node.Addr)
-		b.nodes = append(b.nodes, node)
-	}
+
 	begin := time.Now() // excludes formatting Kafka's directory
-	b.Process, b.d = b.nodes[0], x.open(b.nodes[0].Addr)
-	if err = b.Await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err == nil {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		_, _, err = b.d.offer(ctx, "first", harness.FixedRate{Rate: rate, Records: 1, Values: [][]byte{make([]byte, recordBytes)}})
+	b := &broker{side: x, Process: nodes[0], nodes: nodes, d: x.open(nodes[0].Addr)}
+	s.brokers = append(s.brokers, b)
+	if err := b.Await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err != nil {
+		return err
 	}
-	if err != nil {
-		return nil, 0, errors.Join(err, b.close())
-	}
-	return b, time.Since(begin), nil
-}
-
-// close kills the broker and removes its data.
-func (b *broker) close() error {
-	b.d.close()
-	return b.kill()
-}
-
-func (b *broker) kill() (err error) {
-	for _, node := range b.nodes {
-		err = errors.Join(err, node.Stop())
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	_, _, err = b.d.offer(ctx, "first", harness.FixedRate{Rate: rate, Records: 1, Values: [][]byte{make([]byte, recordBytes)}})
+	if err == nil {
+		s.note(0, x.name, figures{"start/all": time.Since(begin).Seconds()})
 	}
 	return err
 }
 
-// stop closes the matching brokers.
+// stop kills the matching brokers, and removes their data.
 func (s *suite) stop(match func(*side) bool) (err error) {
 	s.brokers = slices.DeleteFunc(s.brokers, func(b *broker) bool {
 		if match(b.side) {
-			err = errors.Join(err, b.close())
+			b.d.close()
+			err = errors.Join(err, harness.Each(b.nodes, (*harness.Process).Stop))
 		}
 		return match(b.side)
 	})
@@ -140,16 +116,10 @@ func (s *suite) prepared(ctx context.Context, b *broker, work func(context.Conte
 // lastTopic numbers the topics of all sides, because two sides can share a broker.
 var lastTopic atomic.Int64
 
-// topicName returns a name that was not used before, for a topic that deleteTopics will delete.
-func (b *broker) topicName() string {
+// topic creates a topic with a new name, which deleteTopics will delete.
+func (b *broker) topic(ctx context.Context, partitions int, settings ...string) (string, error) {
 	name := fmt.Sprint("load", lastTopic.Add(1))
 	b.topics = append(b.topics, name)
-	return name
-}
-
-// topic creates a new topic.
-func (b *broker) topic(ctx context.Context, partitions int, settings ...string) (string, error) {
-	name := b.topicName()
 	return name, b.d.create(ctx, name, partitions, slices.Concat(b.topicSettings, settings)...)
 }
 

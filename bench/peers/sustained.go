@@ -42,6 +42,7 @@ const steadyRounds = 30
 const (
 	memoryLoad  = "memory"
 	catchUpLoad = "catch-up"
+	stockLoad   = "stock" // the only one that -baseline runs
 )
 
 var (
@@ -53,7 +54,7 @@ var (
 
 var loads = []load{
 	{name: "1MB", shape: largeBatches},
-	{name: "stock", shape: stockBatches, small: 64},
+	{name: stockLoad, shape: stockBatches, small: 64},
 	{name: "sustained-1MB", shape: largeBatches, sustained: true},
 	{name: "sustained-stock", shape: stockBatches, sustained: true},
 	{name: catchUpLoad, shape: stockBatches, divisor: 2},
@@ -81,7 +82,7 @@ func (p *plan) runs(side string, l load) bool {
 	if strings.HasPrefix(l.name, replicatedLoad) {
 		return p.only(replicatedLoad) && side != pageCache
 	}
-	return slices.Contains(p.loads, l.name) && (side != baseline || slices.Contains(p.baselineLoads, l.name))
+	return slices.Contains(p.loads, l.name) && (side != baseline || l.name == stockLoad)
 }
 
 // running returns the brokers that take part in a load, in the order of a round.
@@ -300,7 +301,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 	}
 	if l.synced() {
 		err = cost.finish(got, mb, cpu)
-		got["synced"], got["ack-p99"] = mb/time.Since(cost.begin).Seconds(), percentile(f.acks, 99)
+		got["ack-p99"] = percentile(f.acks, 99)
 		if b.name == kafkaFlush { // its batches are on disk when acknowledged; the small producer may take far longer
 			got["synced"] = got[measure]
 		}
@@ -321,12 +322,12 @@ func (s *suite) startWriting() writeCost {
 	return writeCost{s.root, time.Now(), written, counted}
 }
 
-// finish syncs the file system, and adds the CPU time and disk writes per byte of a load of mb MB to got.
+// finish syncs the file system, and adds the synced throughput, CPU time and disk writes of a load of mb MB to got.
 func (w writeCost) finish(got figures, mb float64, cpu time.Duration) error {
 	if err := bare.Flush(w.dir); err != nil {
 		return err
 	}
-	got["CPU"] = cpu.Seconds() / mb * 1e3
+	got["synced"], got["CPU"] = mb/time.Since(w.begin).Seconds(), cpu.Seconds()/mb*1e3
 	if after, ok := diskWritten(w.dir); ok && w.counted {
 		got["disk-written"] = float64(after-w.written) / 1e6 / mb
 	}

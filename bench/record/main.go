@@ -1,7 +1,7 @@
 // Record runs Go benchmarks, preceded by "# key: value" comments that describe the commit and the machine. With -record
 // it saves the output in bench/results; no other program writes there.
 //
-//	go run ./bench/record -name storage [-record] [-durability fsync] -- <arguments of go test>
+//	go run ./bench/record -name storage [-record] -- <arguments of go test>
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
 //	go run ./bench/record -space 25GB
 //
@@ -43,23 +43,21 @@ func main() { command.Main("record", run) }
 
 // request is the parsed command line.
 type request struct {
-	name       string // suite name, used in the file name
-	durability string
-	dir        string // where to record results; empty to not record
-	last       string // where to save the latest output of each suite
-	brief      bool   // print progress instead of figures
-	list       bool   // the benchmarks can list themselves
-	program    bool   // command is not go test
-	summary    string // command that tabulates the saved output; may be empty
-	space      int64  // free bytes that the suite needs
-	command    []string
+	name    string // suite name, used in the file name
+	dir     string // where to record results; empty to not record
+	last    string // where to save the latest output of each suite
+	brief   bool   // print progress instead of figures
+	list    bool   // the benchmarks can list themselves
+	program bool   // command is not go test
+	summary string // command that tabulates the saved output; may be empty
+	space   int64  // free bytes that the suite needs
+	command []string
 }
 
 func parse(args []string, errs io.Writer) (q request, err error) {
 	f := flag.NewFlagSet("record", flag.ContinueOnError)
 	f.SetOutput(errs)
 	f.StringVar(&q.name, "name", "", "name of the suite, as in bench/results/DATE-NAME-COMMIT.txt")
-	f.StringVar(&q.durability, "durability", "see each benchmark's name", "value of the durability comment")
 	keep := f.Bool("record", false, "save the output in -dir")
 	f.StringVar(&q.dir, "dir", recordedDir, "directory for recorded results")
 	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
@@ -112,7 +110,6 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	c := describe(ctx, tmp, q.space)
-	c.set("durability", q.durability)
 	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer
 	shown := out

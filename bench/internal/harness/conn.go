@@ -65,30 +65,29 @@ func (c *Conn) receive(resp wire.Message, version int16) error {
 	return wire.Decode(resp, version, body)
 }
 
-// call sends a request and waits for its response.
-func (c *Conn) call(req, resp wire.Message, version int16) error {
-	if _, err := c.Write(appendRequest(nil, req, version)); err != nil {
-		return err
-	}
-	return c.receive(resp, version)
-}
-
 func appendRequest(dst []byte, m wire.Message, version int16) []byte {
 	return wire.AppendRequestFrame(dst, wire.RequestHeader{Version: version, ClientID: "bench", HasClientID: true}, m)
 }
 
-// call sends a request on a connection of its own.
-func call(addr string, req, resp wire.Message, version int16) error {
+// call sends a request on a connection of its own, and then has check judge the response. An error starts with what.
+func call(what, addr string, req, resp wire.Message, version int16, check func() error) error {
 	c, err := Dial(addr)
+	if err == nil {
+		defer func() { _ = c.Close() }()           // the response was read, or the call has failed
+		const timeout = 3 * time.Minute            // only ends a hang
+		_ = c.SetDeadline(time.Now().Add(timeout)) // after an error, the write fails too
+		_, err = c.Write(appendRequest(nil, req, version))
+	}
+	if err == nil {
+		err = c.receive(resp, version)
+	}
+	if err == nil {
+		err = check()
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%s: %w", what, err)
 	}
-	defer func() { _ = c.Close() }() // the response was read, or the call has failed
-	const timeout = 3 * time.Minute  // only ends a hang
-	if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
-		return err
-	}
-	return c.call(req, resp, version)
+	return nil
 }
 
 // codeError returns nil if a response's error code reports success.
@@ -123,39 +122,23 @@ func CreateTopic(addr string, t Topic) error {
 		topic.Configs = append(topic.Configs, wire.CreateTopicsRequestConfig{Name: name, Value: &value})
 	}
 	var resp wire.CreateTopicsResponse
-	err := call(addr, &wire.CreateTopicsRequest{TimeoutMs: 30_000, Topics: []wire.CreateTopicsRequestTopic{topic}}, &resp, 5)
-	if err == nil {
-		err = codeError(resp.Topics[0].ErrorCode)
-	}
-	if err != nil {
-		return fmt.Errorf("create topic %s: %w", t.Name, err)
-	}
-	return nil
+	req := &wire.CreateTopicsRequest{TimeoutMs: 30_000, Topics: []wire.CreateTopicsRequestTopic{topic}}
+	return call("create topic "+t.Name, addr, req, &resp, 5, func() error { return codeError(resp.Topics[0].ErrorCode) })
 }
 
 // CheckLeader returns an error unless the broker leads all partitions of a new topic.
 func CheckLeader(addr string, t Topic) error {
 	c := NewConsumer(t.Name, 0, t.Partitions, 1)
 	c.req.MaxWaitMs = 0
-	err := call(addr, &c.req, &c.resp, fetchVersion)
-	if err == nil {
-		_, err = c.advance()
-	}
-	if err != nil {
-		return fmt.Errorf("topic %s: %w", t.Name, err)
-	}
-	return nil
+	return call("topic "+t.Name, addr, &c.req, &c.resp, fetchVersion, func() error {
+		_, err := c.advance()
+		return err
+	})
 }
 
 // DeleteTopic deletes a topic.
 func DeleteTopic(addr, name string) error {
 	var resp wire.DeleteTopicsResponse
-	err := call(addr, &wire.DeleteTopicsRequest{TimeoutMs: 30_000, TopicNames: []string{name}}, &resp, 4)
-	if err == nil {
-		err = codeError(resp.Topics[0].ErrorCode)
-	}
-	if err != nil {
-		return fmt.Errorf("delete topic %s: %w", name, err)
-	}
-	return nil
+	req := &wire.DeleteTopicsRequest{TimeoutMs: 30_000, TopicNames: []string{name}}
+	return call("delete topic "+name, addr, req, &resp, 4, func() error { return codeError(resp.Topics[0].ErrorCode) })
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/internal/testsupport/launch"
@@ -41,6 +42,27 @@ func Start(root string, command Command) (_ *Process, err error) {
 		return nil, errors.Join(err, os.RemoveAll(p.Dir))
 	}
 	return p, nil
+}
+
+// StartAll starts each command under its root, or none. The addresses are those for clients.
+func StartAll(roots []string, commands []Command, certs Certificates) (all []*Process, err error) {
+	for i, command := range commands {
+		p, err := Start(roots[i], command)
+		if err != nil {
+			return nil, errors.Join(err, Each(all, (*Process).Stop))
+		}
+		p.Addr, all = certs.Addr(p.Addr), append(all, p)
+	}
+	return all, nil
+}
+
+// Each calls f for all processes concurrently.
+func Each(processes []*Process, f func(*Process) error) error {
+	var all errgroup.Group
+	for _, p := range processes {
+		all.Go(func() error { return f(p) })
+	}
+	return all.Wait()
 }
 
 // Stop kills the process and removes its directory.

@@ -58,14 +58,9 @@ func ProducerOf(b batch.Batch) ProducerID { return ProducerID{b.ProducerID(), b.
 // InitProducerID asks the broker for a new ID. Kafka refuses until it has fetched its first block of IDs.
 func InitProducerID(addr string) (ProducerID, error) {
 	var resp wire.InitProducerIDResponse
-	err := call(addr, &wire.InitProducerIDRequest{TransactionTimeoutMs: 60_000}, &resp, 1)
-	if err == nil {
-		err = codeError(resp.ErrorCode)
-	}
-	if err != nil {
-		return ProducerID{}, fmt.Errorf("get a producer ID: %w", err)
-	}
-	return ProducerID{batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch)}, nil
+	req := &wire.InitProducerIDRequest{TransactionTimeoutMs: 60_000}
+	err := call("get a producer ID", addr, req, &resp, 1, func() error { return codeError(resp.ErrorCode) })
+	return ProducerID{batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch)}, err
 }
 
 // Idempotent yields the requests of an idempotent producer that writes b to all partitions in turn, starting at first.
