@@ -141,7 +141,7 @@ func TestFileSystem(t *testing.T) {
 		"8 1 0:7 / /pod rw - overlay overlay rw,lowerdir=/l,volatile",
 		"9 1 0:8 / /newer rw - overlay overlay rw,fsync=volatile",
 		"10 1 0:6 / /layer rw - overlay overlay rw,lowerdir=/volatile",
-		"4 1 0:9 / /mem rw - tmpfs tmpfs rw",
+		`4 1 0:9 / /in\040memory rw - tmpfs tmpfs rw`,
 		"5 1 8:4 / /slow rw,sync - ext4 /dev/sdd rw,data=journal")
 	for _, c := range []struct {
 		dir           string
@@ -157,7 +157,7 @@ func TestFileSystem(t *testing.T) {
 		{"/pod", false, false, Warning, "overlay on /pod"},
 		{"/newer", false, false, Warning, "overlay on /newer"},
 		{"/layer", false, true, Warning, "overlay on /layer"},
-		{"/mem/x", false, true, Stop, "tmpfs on /mem"},
+		{"/in memory/x", false, true, Stop, "tmpfs on /in memory"},
 		{"/slow", true, false, Warning, "ext4 on /slow"},
 	} {
 		r := s.fileSystem(c.dir)

@@ -205,6 +205,7 @@ func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 		return nil
 	}
 	for _, m := range mounts {
+		m.MountPoint = strings.ReplaceAll(m.MountPoint, `\040`, " ") // as mountinfo escapes it
 		inside := m.MountPoint == "/" || dir == m.MountPoint || strings.HasPrefix(dir, m.MountPoint+"/")
 		if inside && (best == nil || len(m.MountPoint) >= len(best.MountPoint)) {
 			best = m

@@ -17,7 +17,7 @@ import (
 // Power checks the power management of the machine whose sysfs is at sys: the CPUs' governors, clock limits, turbo and
 // idle states, and the power source. A machine without idle states or a battery has no result for them.
 func Power(sys string) []Result {
-	return slices.Concat(frequency(cpufreq.Tree{Sys: sys}.Read()), idleStates(sys), powerSource(sys))
+	return slices.Concat(frequency(cpufreq.Tree{Sys: sys}.Read()), pstateLimit(sys), idleStates(sys), powerSource(sys))
 }
 
 // frequency evaluates the result of cpufreq.Tree.Read. Policies with the same governor and driver share a result.
@@ -97,6 +97,17 @@ func clockLimit(policies []cpufreq.Policy) []Result {
 			"for p in /sys/devices/system/cpu/cpufreq/policy*; do sudo tee $p/scaling_max_freq <$p/cpuinfo_max_freq; done"}}
 }
 
+// pstateLimit reports intel_pstate's own clock limit, which scaling_max_freq does not show.
+func pstateLimit(sys string) []Result {
+	const file = "devices/system/cpu/intel_pstate/max_perf_pct"
+	limit := system{root: sys}.line(file)
+	if limit == unknown || limit == "100" {
+		return nil
+	}
+	return []Result{{Condition: "CPU clock limit", Required: "100 %", Current: limit + " %", Severity: Warning,
+		Do: "lift the limit: echo 100 | sudo tee " + filepath.Join(sys, file)}}
+}
+
 // megahertz formats the range of some frequencies.
 func megahertz(kHz []int64) string {
 	lo, hi := slices.Min(kHz)/1000, slices.Max(kHz)/1000
@@ -129,7 +140,7 @@ func idleStates(sys string) []Result {
 	for _, dir := range states {
 		state := system{root: dir}
 		latency, err := strconv.ParseInt(state.line("latency"), 10, 64)
-		if err != nil || latency > limit || state.line("disable") == "1" {
+		if err != nil || latency > limit || state.line("disable") == "1" || state.line("../../online") == "0" {
 			continue
 		}
 		if latency > slowest {

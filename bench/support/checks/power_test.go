@@ -42,8 +42,16 @@ func TestTunedMachinesPassAndCappedOnesDoNot(t *testing.T) {
 	}
 }
 
+func TestIntelPstateHasALimitOfItsOwn(t *testing.T) {
+	for limit, want := range map[string]int{"100": 0, "30": 1} {
+		if got := failures(Power(machine(t, map[string]string{cpuDir + "intel_pstate/max_perf_pct": limit}).path("sys"))); len(got) != want {
+			t.Errorf("%s %%: %+v", limit, got)
+		}
+	}
+}
+
 func TestDeepIdleStatesPassAfterTheAdvice(t *testing.T) {
-	files := map[string]string{}
+	files := map[string]string{cpuDir + "cpu1/online": "0", cpuDir + "cpu1/cpuidle/state3/latency": "999"}
 	for _, cpu := range []string{"cpu0", "cpu11"} {
 		for state, latency := range map[string]string{"state1": "10", "state2": "133", "state3": "890"} {
 			dir := cpuDir + cpu + "/cpuidle/" + state

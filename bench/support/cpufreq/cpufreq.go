@@ -50,20 +50,19 @@ type Tree struct {
 
 // Policy is a set of CPUs that share a clock.
 type Policy struct {
-	Name           string   `json:"name"` // such as policy0
-	CPUs           string   `json:"cpus"` // in the kernel's format: "0 1"
-	Driver         string   `json:"driver"`
-	Governor       string   `json:"governor"`
-	Available      []string `json:"available"`
-	MaxKHz         int64    `json:"max_khz"`          // the governor's upper limit; 0 if unknown
-	HardwareMaxKHz int64    `json:"hardware_max_khz"` // the limit on a machine that nobody has capped; 0 if unknown
+	Name           string // such as policy0
+	Driver         string
+	Governor       string
+	Available      []string
+	MaxKHz         int64 // the governor's upper limit; 0 if unknown
+	HardwareMaxKHz int64 // the limit on a machine that nobody has capped; 0 if unknown
 }
 
 // State is the result of Read.
 type State struct {
-	Policies []Policy `json:"policies"` // empty without cpufreq
-	Boost    *bool    `json:"boost"`    // whether turbo is on; nil if unknown
-	BoostOff string   `json:"-"`        // the command that disables turbo
+	Policies []Policy // empty without cpufreq
+	Boost    *bool    // whether turbo is on; nil if unknown
+	BoostOff string   // the command that disables turbo
 }
 
 // saved is the format of the file Tree.Saved.
@@ -84,7 +83,7 @@ func (t Tree) Read() (State, error) {
 	}
 	slices.SortFunc(dirs, func(a, b string) int { return policyNumber(a) - policyNumber(b) })
 	for _, dir := range slices.DeleteFunc(dirs, offline) {
-		p := Policy{Name: filepath.Base(dir), CPUs: line(dir, "affected_cpus"), Driver: line(dir, "scaling_driver"),
+		p := Policy{Name: filepath.Base(dir), Driver: line(dir, "scaling_driver"),
 			Available: strings.Fields(line(dir, "scaling_available_governors")),
 			MaxKHz:    kHz(dir, "scaling_max_freq"), HardwareMaxKHz: t.uncappedKHz(dir)}
 		b, err := readFile(filepath.Join(dir, "scaling_governor"))

@@ -61,7 +61,7 @@ func TestRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := s.Policies[0]
-	if p.Name != "policy0" || p.Driver != "acpi-cpufreq" || p.CPUs != "0" || p.MaxKHz != 2e6 ||
+	if p.Name != "policy0" || p.Driver != "acpi-cpufreq" || p.MaxKHz != 2e6 ||
 		p.HardwareMaxKHz != 3e6 || len(p.Available) != 3 {
 		t.Errorf("read %+v", p)
 	}
