@@ -4,7 +4,7 @@
 # BASELINE is the directory with the older build and its results. A comparison takes COUNT pairs of samples from two
 # processes, twice, and then repeats the undecided benchmarks for up to LIMIT.
 BASELINE ?= bin/baseline
-VERSUS = $(PROGRESS) 'building and measuring' $(GO) run ./bench/versus -tags '$(TAGS)' -count $(COUNT) -round $(BENCHTIME) -bench '$(value BENCH)'
+VERSUS = $(PROGRESS) 'building and measuring' $(if $(VOLUME),$(ON_VOLUME)) $(GO) run ./bench/versus -tags '$(TAGS)' -count $(COUNT) -round $(BENCHTIME) -bench '$(value BENCH)'
 
 .PHONY: benchmark-baseline
 benchmark-baseline: BENCHTIME ?= 40ms

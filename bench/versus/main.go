@@ -8,6 +8,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -15,9 +16,11 @@ import (
 	"io"
 	"maps"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/streambus/streambus/bench/internal/command"
@@ -29,15 +32,23 @@ func main() { command.Main("versus", run) }
 
 // options is the parsed command line.
 type options struct {
-	bench, only, tags string
-	count             int
-	round, limit      time.Duration
-	margin            float64
-	removed           *regexp.Regexp
-	errs              io.Writer
+	bench, tags  string
+	count        int
+	round, limit time.Duration
+	margin       float64
+	removed      *regexp.Regexp
+	errs         io.Writer
 }
 
-func run(ctx context.Context, args []string, out, errs io.Writer) error {
+func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
+	// A stopped process outlives a hangup, unless versus ends it. nohup still works.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	defer func() { err = cmp.Or(context.Cause(ctx), err) }()
+
 	o := &options{errs: errs}
 	f := flag.NewFlagSet("versus", flag.ContinueOnError)
 	f.SetOutput(errs)
@@ -49,7 +60,6 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	f.DurationVar(&o.round, "round", 40*time.Millisecond, "duration of a sample; protocol benchmarks take a quarter of it")
 	f.Float64Var(&o.margin, "margin", 0.1, "tolerated regression, as a fraction")
 	f.StringVar(&o.bench, "bench", "", "benchmarks to run, as for go test; default: a selection from each package")
-	f.StringVar(&o.only, "only", "", "build and run only this package: wire, engine or bench")
 	f.StringVar(&o.tags, "tags", "iouring", "build tags")
 	f.Func("removed", "benchmarks that this tree lacks on purpose", func(pattern string) (err error) {
 		o.removed, err = regexp.Compile(pattern)
@@ -128,7 +138,7 @@ const minProcesses = 2
 
 // compare runs the programs of two directories in pairs, saves their results in dir and prints the verdict.
 func (o *options) compare(ctx context.Context, base, next, dir string, out io.Writer) (err error) {
-	if slices.ContainsFunc(o.suites(), func(s suite) bool { return s.builtIn(next) && !s.builtIn(base) }) {
+	if slices.ContainsFunc(suites, func(s suite) bool { return s.builtIn(next) && !s.builtIn(base) }) {
 		return errors.New("the baseline has fewer packages than this comparison: use the same BENCH, or make the baseline without it")
 	}
 	var sides [2]*side

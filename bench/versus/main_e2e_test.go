@@ -8,8 +8,10 @@ import (
 	"io"
 	"math"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/bench/support/regression"
@@ -36,7 +38,7 @@ for i in $(seq $9); do echo BenchmarkX/y=1-2 1 $((i %% 2 && $9 > 1 ? 999 : %d)) 
 func TestSidesAlternateUntilTheVerdict(t *testing.T) {
 	for ns, want := range map[int]error{100: nil, 110: regression.ErrWorse} {
 		out := t.TempDir()
-		o := options{count: 2, limit: math.MaxInt64, margin: .05, only: "wire", errs: io.Discard}
+		o := options{count: 2, limit: math.MaxInt64, margin: .05, errs: io.Discard}
 		if err := o.compare(t.Context(), fake(t, out, "A", 100), fake(t, out, "B", ns), out, io.Discard); !errors.Is(err, want) {
 			t.Fatalf("%d ns: %v, want %v", ns, err, want)
 		}
@@ -54,11 +56,23 @@ func TestSidesAlternateUntilTheVerdict(t *testing.T) {
 }
 
 func TestAnEmptySelectionFails(t *testing.T) {
-	o := options{count: 1, bench: "None", only: "wire", errs: io.Discard}
+	o := options{count: 1, bench: "None", errs: io.Discard}
 	if err := o.record(t.Context(), fake(t, t.TempDir(), "A", 1)); err == nil || !strings.Contains(err.Error(), `matches "None"`) {
 		t.Error(err)
 	}
 	if err := o.compare(t.Context(), t.TempDir(), fake(t, "", "B", 1), "", io.Discard); !strings.Contains(fmt.Sprint(err), "same BENCH") {
 		t.Errorf("a narrower baseline: %v", err)
+	}
+}
+
+func TestAHangupCancelsTheRun(t *testing.T) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // The test may run under nohup.
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	if err := os.WriteFile(filepath.Join(dir, "git"), []byte("#!/bin/sh\nkill -HUP $PPID; exec sleep 60"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := run(t.Context(), []string{"-keep", dir}, io.Discard, io.Discard); !strings.Contains(fmt.Sprint(err), "hangup") {
+		t.Error(err)
 	}
 }

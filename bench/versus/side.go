@@ -56,11 +56,6 @@ func matching(names ...string) string {
 	return strings.Join(patterns, "|")
 }
 
-// suites returns the suites that -only selects.
-func (o *options) suites() []suite {
-	return slices.DeleteFunc(slices.Clone(suites), func(s suite) bool { return o.only != "" && o.only != s.pkg })
-}
-
 const commitFile, resultsFile = "commit", "results.txt"
 
 // program returns the path of the suite's program in dir.
@@ -93,7 +88,7 @@ func (o *options) build(ctx context.Context, dir string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 		return err
 	}
-	for _, s := range slices.DeleteFunc(o.suites(), func(s suite) bool { return !selects(o.bench, s.pkg) }) {
+	for _, s := range slices.DeleteFunc(slices.Clone(suites), func(s suite) bool { return !selects(o.bench, s.pkg) }) {
 		fmt.Fprintln(o.errs, "building ./"+s.pkg)
 		cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags", o.tags, "-ldflags=-checklinkname=0",
 			"-o", s.program(dir), "./"+s.pkg)
@@ -125,7 +120,7 @@ func (o *options) open(ctx context.Context, dir string) (*side, error) {
 	}
 	s := &side{dir: dir, found: regression.Samples{}, suites: map[string]suite{},
 		results: fmt.Appendf(nil, "# commit: %s\n# date: %s\n", commit, time.Now().UTC().Format(time.RFC3339))}
-	for _, su := range slices.DeleteFunc(o.suites(), func(su suite) bool { return !su.builtIn(dir) }) {
+	for _, su := range slices.DeleteFunc(slices.Clone(suites), func(su suite) bool { return !su.builtIn(dir) }) {
 		p, err := start(ctx, su.program(dir), cmp.Or(o.bench, matching(su.selection...)), (o.round / su.divisor).String(), 1)
 		if err != nil {
 			return nil, err
