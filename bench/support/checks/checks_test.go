@@ -141,6 +141,7 @@ func TestFileSystem(t *testing.T) {
 		"8 1 0:7 / /pod rw - overlay overlay rw,lowerdir=/l,volatile",
 		"9 1 0:8 / /newer rw - overlay overlay rw,fsync=volatile",
 		"10 1 0:6 / /layer rw - overlay overlay rw,lowerdir=/volatile",
+		"11 1 8:7 / /in\\040memory/x rw - ext4 /dev/sdg rw", // hidden by the next
 		`4 1 0:9 / /in\040memory rw - tmpfs tmpfs rw`,
 		"5 1 8:4 / /slow rw,sync - ext4 /dev/sdd rw,data=journal")
 	for _, c := range []struct {

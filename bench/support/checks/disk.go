@@ -186,8 +186,7 @@ func (s system) fileSystem(dir string) []Result {
 // MountOf returns the mount that holds dir, or nil if that is unknown.
 func MountOf(dir string) *procfs.MountInfo { return system{root: "/"}.mountOf(dir) }
 
-// mountOf returns the mount with the longest mount point at or above dir. A later mount on the same point shadows
-// earlier ones.
+// mountOf follows the mounts from the root to dir, as the kernel does, so that it skips one that another mount hides.
 func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -204,10 +203,11 @@ func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 	if err != nil {
 		return nil
 	}
+	slices.SortStableFunc(mounts, func(a, b *procfs.MountInfo) int { return len(a.MountPoint) - len(b.MountPoint) })
 	for _, m := range mounts {
 		m.MountPoint = strings.ReplaceAll(m.MountPoint, `\040`, " ") // as mountinfo escapes it
 		inside := m.MountPoint == "/" || dir == m.MountPoint || strings.HasPrefix(dir, m.MountPoint+"/")
-		if inside && (best == nil || len(m.MountPoint) >= len(best.MountPoint)) {
+		if inside && (best == nil || m.ParentID == best.MountID) {
 			best = m
 		}
 	}
