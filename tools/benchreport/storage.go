@@ -91,5 +91,8 @@ func (c comparison) spread(r result) string {
 	if ratio == 0 {
 		return "-"
 	}
-	return fmt.Sprintf("%.2f ±%.0f%%", ratio, 100*max(r.values[c.ratio+":max"]/ratio-1, 1-r.values[c.ratio+":min"]/ratio))
+	if lo, hi := r.span(c.ratio); lo != hi {
+		return fmt.Sprintf("%.2f ±%.0f%%", ratio, 100*max(hi/ratio-1, 1-lo/ratio))
+	}
+	return fmt.Sprintf("%.2f", ratio)
 }

@@ -108,7 +108,7 @@ func (g *group) table() table {
 		t.Header = append(t.Header, c.title)
 	}
 	last := g.columns[len(g.columns)-1].name
-	ranged := slices.Contains(g.results.units(), last+":min")
+	ranged := slices.ContainsFunc(g.results, func(r result) bool { return r.values[last+":min"] != r.values[last+":max"] })
 	if ranged {
 		t.Header = append(t.Header, "range")
 	}
