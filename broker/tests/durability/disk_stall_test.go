@@ -83,6 +83,11 @@ func TestDiskStallFailsOver(t *testing.T) {
 				o, err := harness.Connect(t, c.Brokers[i].Endpoint).Overview(ctx)
 				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is down", i+1))
 			})
+			// librdkafka asks only the broker that it is connected to, for as long as that responds.
+			testenv.Eventually(t, "the stalled broker makes clients ask another for metadata", func() bool {
+				_, err := cl.SeedBrokers()[i].Request(ctx, kmsg.NewPtrMetadataRequest())
+				return err != nil && ctx.Err() == nil
+			})
 			// The broker's own metadata also waits for the disk. The controller tells it of the new leaders shortly
 			// after the election.
 			testenv.Eventually(t, "the stalled broker no longer names itself as a leader", func() bool {

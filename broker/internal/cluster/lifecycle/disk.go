@@ -77,9 +77,11 @@ func (l *Lifecycle) reportDisk(ctx context.Context, recovered bool) {
 	case recovered && err != nil:
 		l.diskStalled.Store(true) // to report again
 	case recovered:
+		l.stallFenced.Store(false)
 		l.o.Logger.Info("the disk responds again; this broker may lead")
 	case fenced:
 		l.o.Partitions.Depose() // the metadata that says so waits for the disk, and so would all clients
+		l.stallFenced.Store(true)
 	}
 }
 

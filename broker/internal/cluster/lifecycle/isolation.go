@@ -27,11 +27,15 @@ type Isolation struct {
 
 // Isolation returns the current isolation, or nil.
 func (l *Lifecycle) Isolation() *Isolation {
-	if i := l.isolation.Load(); i != nil && l.peers.CutOff() {
+	if i := l.isolation.Load(); i != nil && l.missesMetadata() {
 		return i
 	}
 	return nil
 }
+
+// missesMetadata reports whether the controller's changes may not reach this broker's metadata. A broker with a stalled
+// disk still hears from the controller, but cannot store who leads in its place.
+func (l *Lifecycle) missesMetadata() bool { return l.peers.CutOff() || l.stallFenced.Load() }
 
 // Covers reports whether another member of an ISR may lead the partition by now. The broker must not accept writes to
 // it: they would be truncated.
@@ -74,7 +78,7 @@ func assessIsolation(links []link, voters int, index uint64) *Isolation {
 
 func (l *Lifecycle) updateIsolation(links []link) {
 	var now *Isolation
-	if l.ready.Load() && l.peers.CutOff() {
+	if l.ready.Load() && l.missesMetadata() {
 		now = assessIsolation(links, len(l.peers.Quorum().State().Voters), l.o.Store.Image().Index())
 	}
 	before := l.isolation.Load()
@@ -86,7 +90,7 @@ func (l *Lifecycle) updateIsolation(links []link) {
 		now.Since = time.Now()
 		l.isolation.Store(now)
 		l.o.Logger.Warn("this broker is isolated; rejecting writes and sending clients to other brokers", "reason", now.Reason)
-		if l.o.OnIsolated != nil {
+		if l.o.OnIsolated != nil && l.peers.CutOff() { // after a disk stall, Depose has failed the waiting requests
 			l.o.OnIsolated()
 		}
 	case before != nil:

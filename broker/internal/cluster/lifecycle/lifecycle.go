@@ -94,6 +94,7 @@ type Lifecycle struct {
 	ready       atomic.Bool // it asks to be unfenced
 	leaving     atomic.Bool // it is in controlled shutdown
 	diskStalled atomic.Bool
+	stallFenced atomic.Bool             // the controller has fenced it for that
 	unreachable atomic.Pointer[[]int32] // rpc.BrokerState.Unreachable
 	waiting     atomic.Pointer[waitState]
 	isolation   atomic.Pointer[Isolation]
