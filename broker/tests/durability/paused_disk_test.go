@@ -128,9 +128,9 @@ func (c *pausableCluster) awaitMarks(n int) {
 
 // holdingMarks counts those marks in the content of checkpoint.hwm (engine/internal/watermark).
 func holdingMarks(checkpoint []byte) (n int) {
-	const headerSize, entrySize, holdingBit = 12, 20, 1 << 62
+	const headerSize, entrySize, markBit, holding = 12, 20, 1 << 63, 1
 	for at := headerSize; at < len(checkpoint); at += entrySize {
-		if binary.LittleEndian.Uint64(checkpoint[at:])&holdingBit != 0 {
+		if binary.LittleEndian.Uint64(checkpoint[at:])&markBit != 0 && binary.LittleEndian.Uint64(checkpoint[at+8:]) == holding {
 			n++
 		}
 	}
