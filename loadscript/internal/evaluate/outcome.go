@@ -26,7 +26,7 @@ type Outcome struct {
 	Notes    []string
 	Cores    float64 // that a generator can use
 
-	// UnmatchedPaths has a finding for each path that no record had. They matter only if the scenario would pass.
+	// UnmatchedPaths has a finding for each path that no record had. They do not replace a failure.
 	UnmatchedPaths []report.Finding
 
 	ProbeRecords int64 // acknowledged before the load

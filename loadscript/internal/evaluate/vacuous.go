@@ -22,9 +22,16 @@ func (ev *Evaluator) skipVacuous(t plan.Threshold, got report.Threshold) report.
 // requireEvidence invalidates a scenario that would pass although one of its checks saw nothing. A scenario that fails keeps
 // its verdict, because the failure is the likely cause.
 func (ev *Evaluator) requireEvidence(r *report.Scenario) {
-	if ev.schedule.Segment.Distributed() || ev.outcome.Interrupted || len(failures(r, false)) > 0 {
+	if ev.schedule.Segment.Distributed() || ev.outcome.Interrupted {
 		return
 	}
+	if len(failures(r, false)) > 0 {
+		if !r.Validity.Valid { // a misspelled path may be the reason
+			r.Validity.Findings = append(r.Validity.Findings, ev.outcome.UnmatchedPaths...)
+		}
+		return
+	}
+
 	list := slices.Clone(ev.outcome.UnmatchedPaths)
 	for i, t := range ev.plan.Thresholds {
 		// Under --correctness-only, not even a miss of such a threshold changes the verdict.
