@@ -10,9 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/plan/diag"
-	"github.com/streambus/streambus/loadscript/internal/records/inputfile"
 )
 
 // Limits of modules.
@@ -104,8 +102,7 @@ func (h scriptDir) readModule(rel string) ([]byte, *Diagnostic) {
 			return nil, &Diagnostic{Message: fmt.Sprintf("load: %s is larger than 1MiB", h.display(rel))}
 		}
 		if err == nil {
-			src = textfile.ToUTF8(src)
-			if err = inputfile.CheckUTF8(src); err == nil {
+			if src, err = decodeSource(src); err == nil {
 				return src, nil
 			}
 		}

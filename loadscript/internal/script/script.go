@@ -134,11 +134,19 @@ func (s *session) open() ([]byte, error) {
 	if err == nil {
 		s.dir.root = diskFS{root}
 	}
-	src = textfile.ToUTF8(src)
-	if err := inputfile.CheckUTF8(src); err != nil {
+	if src, err = decodeSource(src); err != nil {
 		return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: err}
 	}
 	return src, nil
+}
+
+// decodeSource returns a script or module in UTF-8. It refuses a NUL byte, which Starlark takes for the end of the file.
+func decodeSource(raw []byte) ([]byte, error) {
+	src, err := textfile.DecodeKeepingLineEndings(raw)
+	if err != nil {
+		return nil, err
+	}
+	return src, inputfile.CheckUTF8(src)
 }
 
 // finish builds the plan and validates it.

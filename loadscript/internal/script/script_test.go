@@ -468,3 +468,17 @@ func TestTargetsAreLatenciesThatTheScenarioMeasures(t *testing.T) {
 		}
 	}
 }
+
+// Windows PowerShell's >> appends UTF-16 to a UTF-8 file. Starlark would stop at its first NUL byte, without an error.
+func TestScriptWithANULByteIsRefused(t *testing.T) {
+	const text = `scenario("a", produce("t"), rate = "10/s", duration = "2s")` + "\n#\x00 \x00b\x00"
+	for name, files := range map[string]map[string]string{
+		"script": {"x.star": text},
+		"module": {"x.star": `load("//lib.star", "x")`, "lib.star": "x = 1\n#\x00"},
+	} {
+		_, err := Load(t.Context(), Options{Path: filepath.Join(writeFiles(t, files), "x.star")})
+		if err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte-order mark") {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
