@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/loadscript/internal/output"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/plan/clientprops"
@@ -216,6 +217,7 @@ func (f *producerPerf) value() (v plan.Value, err error) {
 	if err != nil {
 		return v, err
 	}
+	text = textfile.ToUTF8(text)
 	v = plan.Value{Kind: plan.ValuePool, Path: f.payloadFile, Samples: true}
 	start, sum := 0, 0
 	for _, gap := range append(delimiter.FindAllIndex(text, -1), []int{len(text), len(text)}) {

@@ -18,7 +18,9 @@ func TestProducerPerfTest(t *testing.T) {
 	testenv.RealTime(t)
 	t.Parallel()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"payloads": "a;;b;", "config": "acks=1\nbatch.size=100\ntransactional.id=mine\n"} {
+	for name, text := range map[string]string{
+		"payloads": "a;;b;", "utf16": "\xff\xfea\x00\n\x00", "config": "acks=1\nbatch.size=100\ntransactional.id=mine\n",
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -31,6 +33,7 @@ func TestProducerPerfTest(t *testing.T) {
 			`^4 records sent`, `0=0 1=1 2=2 0=3 `},
 		{"--payload-monotonic --throughput 500 --bootstrap-server BROKER --warmup-records 1 --print-metrics --reporting-interval 5",
 			`^1 warmup records sent.*\n3 steady state records sent(?s:.*)produce.latency(?s:.*)has no effect`, `=0 =1 =2 =3 `},
+		{"--payload-file DIR/utf16 --throughput -1 --bootstrap-server BROKER", `^4 records sent`, `(=a ){4}`},
 		{"--payload-file DIR/payloads --payload-delimiter ; --throughput -1 --producer.config DIR/config --bootstrap-server BROKER " +
 			"--command-property acks=all", `config:1: note: acks is not applied: the command line`, `(txn=a txn=b ){2}|(txn=b txn=a ){2}`},
 	} {
