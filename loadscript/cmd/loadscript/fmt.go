@@ -151,7 +151,9 @@ func format(name string, src []byte) ([]byte, script.Errors) {
 	if !strings.HasSuffix(name, ".star") && json.Valid(src) {
 		return nil, refuse(1, "this is JSON, not a script")
 	}
-	file, err := build.ParseDefault(name, script.IndentWithSpaces(src)) // buildifier takes no tab for indentation
+
+	// Buildifier takes no tab for indentation, and no CRLF after a backslash.
+	file, err := build.ParseDefault(name, script.IndentWithSpaces(bytes.ReplaceAll(src, []byte("\r\n"), []byte("\n"))))
 	if err != nil {
 		where, _ := errors.AsType[build.ParseError](err)
 		return nil, refuse(where.Pos.Line, "the syntax is valid, but the formatter does not support it")
