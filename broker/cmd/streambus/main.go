@@ -101,8 +101,12 @@ Exit codes: 0 success, 1 failure, 2 usage error, 75 the data directory is in use
 		aclCommand(), mirrorCommand(), tlsCommand(), clusterCommand(), bucketCommand(), restoreCommand(), logCommand(), versionCommand())
 	root.SetGlobalNormalizationFunc(normalizeFlagName)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if c.HasAvailableSubCommands() && c != root { // the flag usually belongs to a misspelled subcommand
-			return fmt.Errorf("%w: %w; the commands of %s are %s", errUsage, err, c.CommandPath(), strings.Join(commandsOf(c), ", "))
+		if c.HasAvailableSubCommands() && c != root {
+			if c.Flags().NArg() > 0 { // the flag belongs to a misspelled subcommand
+				return unknownCommand(c, c.Flags().Arg(0))
+			}
+			return fmt.Errorf("%w: %w; %s --help lists the flags, and the commands are %s",
+				errUsage, err, c.CommandPath(), strings.Join(commandsOf(c), ", "))
 		}
 		if meant := suggestFlag(c, err); meant != "" {
 			return fmt.Errorf("%w: %w; did you mean %s? See %s --help", errUsage, err, meant, c.CommandPath())
@@ -166,10 +170,14 @@ func addUsageHints(c *cobra.Command) {
 		case err == nil:
 			return nil
 		case c.HasAvailableSubCommands() && len(args) > 0:
-			return fmt.Errorf("%w: %s has no command %q; it has %s", errUsage, c.CommandPath(), args[0], strings.Join(commandsOf(c), ", "))
+			return unknownCommand(c, args[0])
 		}
 		return fmt.Errorf("%w: %w; expected: %s", errUsage, err, c.UseLine())
 	}
+}
+
+func unknownCommand(c *cobra.Command, name string) error {
+	return fmt.Errorf("%w: %s has no command %q; it has %s", errUsage, c.CommandPath(), name, strings.Join(commandsOf(c), ", "))
 }
 
 func commandsOf(c *cobra.Command) (names []string) {
