@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Listener is a broker's advertised address, with the security settings that a client needs for it.
@@ -27,7 +29,34 @@ func (c *Client) Listeners(ctx context.Context) ([]Listener, error) {
 	if len(brokers) == 0 {
 		return nil, fmt.Errorf("list listeners: %w", ErrUnreachable)
 	}
-	settings, err := c.Settings(ctx, Resource{Broker: strconv.Itoa(int(brokers[0].ID))}, true)
+	return c.brokerListeners(ctx, brokers[0].ID)
+}
+
+// BootstrapServers returns the address of the named listener on each live broker that has it, in the order of their IDs.
+// If some brokers do not answer, it returns the others' addresses and an error.
+func (c *Client) BootstrapServers(ctx context.Context, listener string) ([]string, error) {
+	brokers, err := c.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	listeners, errs := make([][]Listener, len(brokers)), make([]error, len(brokers))
+	var wg sync.WaitGroup
+	for i, b := range brokers {
+		wg.Go(func() { listeners[i], errs[i] = c.brokerListeners(ctx, b.ID) })
+	}
+	wg.Wait()
+
+	var addresses []string
+	for _, l := range slices.Concat(listeners...) {
+		if strings.EqualFold(l.Name, listener) {
+			addresses = append(addresses, l.Address)
+		}
+	}
+	return addresses, errors.Join(errs...)
+}
+
+func (c *Client) brokerListeners(ctx context.Context, id int32) ([]Listener, error) {
+	settings, err := c.Settings(ctx, Resource{Broker: strconv.Itoa(int(id))}, true)
 	if err != nil {
 		return nil, err
 	}

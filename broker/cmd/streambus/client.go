@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +26,9 @@ func clientCommand() *cobra.Command {
 // clientParams are the inputs of a client configuration template.
 type clientParams struct {
 	admin.Listener
-	User string
-	CA   string // CA certificate file; empty means the system's trust store
+	Servers []string // the listener's address on each broker
+	User    string
+	CA      string // CA certificate file; empty means the system's trust store
 }
 
 // SASL reports whether the listener requires SASL authentication.
@@ -52,7 +54,7 @@ func clientConfig(r *remote) *cobra.Command {
 		Use: "config --for KIND", Short: "Print a client configuration for this cluster", Args: cobra.NoArgs,
 		Long: `Print a configuration for one of these clients: ` + strings.Join(kindsOfClient(), ", ") + `.
 
-The address, security protocol and SASL mechanism come from the broker's first SASL listener, or from --listener. Replace
+The addresses, security protocol and SASL mechanism come from the brokers' first SASL listener, or from --listener. Replace
 PASSWORD with the user's password. For OAUTHBEARER, replace TOKEN_URL with the identity provider's token endpoint, PASSWORD
 with the client secret, and TOKEN_FILE with a file that holds a current token.
 
@@ -75,6 +77,13 @@ broker behind a silent network partition. Raise the timeouts for a slow link or 
 			}
 			if a.SASL() && a.User == "" {
 				return fmt.Errorf("%w: listener %s (%s) requires authentication: specify --user", errUsage, a.Name, a.Address)
+			}
+
+			a.Servers, err = client.BootstrapServers(ctx, a.Name)
+			if len(a.Servers) == 0 {
+				return cmp.Or(err, errors.New("the cluster's brokers changed: run the command again"))
+			} else if err != nil {
+				fmt.Fprintf(messages(c), "note: add the brokers that did not answer to the bootstrap servers: %v\n", err)
 			}
 			if a.TLS() && a.CA == "" {
 				fmt.Fprintln(messages(c),
@@ -114,7 +123,7 @@ func kindsOfClient() []string { return slices.Sorted(maps.Keys(configTexts)) }
 // configs are the parsed configTexts. The template functions quote values for each client's language.
 var configs = func() *template.Template {
 	root := template.New("").Funcs(template.FuncMap{"jaas": quoteJAAS, "property": escapeProperty, "line": oneLine,
-		"js": quoteJS, "py": quoteJS, "lower": strings.ToLower})
+		"js": quoteJS, "py": quoteJS, "lower": strings.ToLower, "join": strings.Join, "list": quoteList})
 	for name, text := range configTexts {
 		template.Must(root.New(name).Parse(strings.TrimPrefix(text, "\n")))
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode/utf16"
 )
@@ -10,7 +11,7 @@ import (
 // configTexts are the configuration templates by kind of client.
 var configTexts = map[string]string{
 	"java": `
-bootstrap.servers={{property .Address}}
+bootstrap.servers={{property (join .Servers ",")}}
 security.protocol={{.Protocol}}
 {{- if .CA}}
 ssl.truststore.type=PEM
@@ -35,7 +36,7 @@ socket.connection.setup.timeout.ms=2000
 socket.connection.setup.timeout.max.ms=5000
 `,
 	"librdkafka": `
-bootstrap.servers={{line .Address}}
+bootstrap.servers={{line (join .Servers ",")}}
 security.protocol={{lower .Protocol}}
 {{- if .CA}}
 ssl.ca.location={{line .CA}}
@@ -69,7 +70,7 @@ class TokenFile(AbstractTokenProvider):
 
 {{- end}}
 config = {
-    "bootstrap_servers": {{py .Address}},
+    "bootstrap_servers": [{{list .Servers}}],
     "security_protocol": {{py .Protocol}},
 {{- if .CA}}
     "ssl_cafile": {{py .CA}},
@@ -94,7 +95,7 @@ const fs = require('fs')
 {{- end}}
 
 const kafka = new Kafka({
-  brokers: [{{js .Address}}],
+  brokers: [{{list .Servers}}],
 {{- if .CA}}
   ssl: { ca: [fs.readFileSync({{js .CA}}, 'utf-8')] },
 {{- else if .TLS}}
@@ -123,7 +124,7 @@ roots := x509.NewCertPool()
 roots.AppendCertsFromPEM(pem)
 {{- end}}
 client, err := kgo.NewClient(
-	kgo.SeedBrokers({{printf "%q" .Address}}),
+	kgo.SeedBrokers({{list .Servers}}),
 {{- if .CA}}
 	kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
 {{- else if .TLS}}
@@ -150,7 +151,7 @@ client, err := kgo.NewClient(
 )
 `,
 	"sarama": `
-// Sarama: sarama.NewClient([]string{ {{- printf "%q" .Address -}} }, config)
+// Sarama: sarama.NewClient([]string{ {{- list .Servers -}} }, config)
 {{- if .CA}}
 pem, err := os.ReadFile({{printf "%q" .CA}})
 if err != nil {
@@ -246,4 +247,13 @@ func oneLine(s string) (string, error) {
 func quoteJS(s string) (string, error) {
 	b, err := json.Marshal(s)
 	return string(b), err
+}
+
+// quoteList quotes addresses as the elements of a list in Go, JavaScript or Python.
+func quoteList(addresses []string) string {
+	quoted := make([]string, len(addresses))
+	for i, address := range addresses {
+		quoted[i] = strconv.Quote(address)
+	}
+	return strings.Join(quoted, ", ")
 }

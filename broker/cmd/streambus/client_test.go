@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,17 +14,18 @@ import (
 
 // TestClientConfigs checks the quoting of each format. Package clients runs the real clients on the output.
 func TestClientConfigs(t *testing.T) {
-	a := clientParams{Listener: admin.Listener{Name: "OUTSIDE", Address: "kafka.example.com:9093", Protocol: "SASL_SSL",
-		Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}}, User: `a"b\c ü`, CA: "/ca dir/ca.pem"}
+	a := clientParams{Listener: admin.Listener{Name: "OUTSIDE", Protocol: "SASL_SSL", Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}},
+		Servers: []string{"a:9093", "b:9093"}, User: `a"b\c ü`, CA: "/ca dir/ca.pem"}
 	for kind, want := range map[string][]string{
 		"java": {"security.protocol=SASL_SSL\n", "ssl.truststore.location=/ca dir/ca.pem\n", "sasl.mechanism=SCRAM-SHA-256\n",
-			`ScramLoginModule required username="a\\"b\\\\c \u00fc" password="PASSWORD";`},
-		"librdkafka": {"security.protocol=sasl_ssl\n", "ssl.ca.location=/ca dir/ca.pem\n",
+			"bootstrap.servers=a:9093,b:9093\n", `ScramLoginModule required username="a\\"b\\\\c \u00fc" password="PASSWORD";`},
+		"librdkafka": {"security.protocol=sasl_ssl\n", "ssl.ca.location=/ca dir/ca.pem\n", "bootstrap.servers=a:9093,b:9093\n",
 			`sasl.username=a"b\c ü` + "\n", "sasl.password=PASSWORD\n"},
-		"python":  {`"sasl_plain_username": "a\"b\\c ü",`, `"ssl_cafile": "/ca dir/ca.pem",`},
-		"kafkajs": {`username: "a\"b\\c ü"`, `mechanism: "scram-sha-256"`, `readFileSync("/ca dir/ca.pem"`},
-		"go":      {`scram.Auth{User: "a\"b\\c ü", Pass: "PASSWORD"}.AsSha256Mechanism()`, "RootCAs: roots"},
-		"sarama":  {`config.Net.SASL.User = "a\"b\\c ü"`, "sarama.SASLTypeSCRAMSHA256", "hash: scram.SHA256}"},
+		"python":  {`"sasl_plain_username": "a\"b\\c ü",`, `"ssl_cafile": "/ca dir/ca.pem",`, `["a:9093", "b:9093"]`},
+		"kafkajs": {`username: "a\"b\\c ü"`, `mechanism: "scram-sha-256"`, `readFileSync("/ca dir/ca.pem"`, `["a:9093", "b:9093"]`},
+		"go":      {`scram.Auth{User: "a\"b\\c ü", Pass: "PASSWORD"}.AsSha256Mechanism()`, "RootCAs: roots", `("a:9093", "b:9093")`},
+		"sarama":  {`config.Net.SASL.User = "a\"b\\c ü"`, "sarama.SASLTypeSCRAMSHA256", "hash: scram.SHA256}",
+			`{"a:9093", "b:9093"}`},
 	} {
 		var b strings.Builder
 		if err := configs.ExecuteTemplate(&b, kind, a); err != nil {
@@ -58,7 +60,7 @@ func TestClientConfigsShortenRecovery(t *testing.T) {
 	} {
 		var b strings.Builder
 		if err := configs.ExecuteTemplate(&b, kind,
-			clientParams{Listener: admin.Listener{Address: "h:9092", Protocol: "PLAINTEXT"}}); err != nil {
+			clientParams{Listener: admin.Listener{Protocol: "PLAINTEXT"}, Servers: []string{"h:9092"}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, w := range want {
@@ -73,8 +75,8 @@ func TestClientConfigsShortenRecovery(t *testing.T) {
 func TestClientConfigsReadBack(t *testing.T) {
 	for _, kind := range []string{"java", "librdkafka"} {
 		for _, mechanism := range client.Mechanisms {
-			a := clientParams{Listener: admin.Listener{Address: "[::1]:9093", Protocol: "SASL_SSL", Mechanisms: []string{mechanism}},
-				User: `a"b\c ü😀`, CA: "../../../wire/client/testdata/ca.pem"}
+			a := clientParams{Listener: admin.Listener{Protocol: "SASL_SSL", Mechanisms: []string{mechanism}},
+				Servers: []string{"[::1]:9093", "[::1]:9193"}, User: `a"b\c ü😀`, CA: "../../../wire/client/testdata/ca.pem"}
 			var b strings.Builder
 			if err := configs.ExecuteTemplate(&b, kind, a); err != nil {
 				t.Fatal(err)
@@ -91,7 +93,7 @@ func TestClientConfigsReadBack(t *testing.T) {
 			if err := errors.Join(err, p.SecureTLS(&s)); err != nil {
 				t.Fatal(err)
 			}
-			if s.Mechanism != mechanism || s.TLS.RootCAs == nil || p.Brokers(nil)[0] != a.Address ||
+			if s.Mechanism != mechanism || s.TLS.RootCAs == nil || !slices.Equal(p.Brokers(nil), a.Servers) ||
 				s.Token == nil && (s.User != a.User || s.Password != "PASSWORD") {
 				t.Errorf("%s, %s: %+v", kind, mechanism, s)
 			}
