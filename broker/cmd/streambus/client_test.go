@@ -24,7 +24,7 @@ func TestClientConfigs(t *testing.T) {
 		"python":  {`"sasl_plain_username": "a\"b\\c ü",`, `"ssl_cafile": "/ca dir/ca.pem",`, `["a:9093", "b:9093"]`},
 		"kafkajs": {`username: "a\"b\\c ü"`, `mechanism: "scram-sha-256"`, `readFileSync("/ca dir/ca.pem"`, `["a:9093", "b:9093"]`},
 		"go":      {`scram.Auth{User: "a\"b\\c ü", Pass: "PASSWORD"}.AsSha256Mechanism()`, "RootCAs: roots", `("a:9093", "b:9093")`},
-		"sarama":  {`config.Net.SASL.User = "a\"b\\c ü"`, "sarama.SASLTypeSCRAMSHA256", "hash: scram.SHA256}",
+		"sarama": {`config.Net.SASL.User = "a\"b\\c ü"`, "sarama.SASLTypeSCRAMSHA256", "hash: scram.SHA256}",
 			`{"a:9093", "b:9093"}`},
 	} {
 		var b strings.Builder
