@@ -117,10 +117,11 @@ func (x *examination) parse() error {
 	}
 	if x.release == nil {
 		var largest int64
-		for _, v := range append(slices.Clip(x.versions), Version{Schema: x.owner}) {
-			if v.Schema != nil {
-				largest = max(largest, x.footprint(v.Schema))
-			}
+		if x.owner != nil {
+			largest = x.footprint(x.owner)
+		}
+		for _, v := range x.versions {
+			largest = max(largest, x.footprint(v.Schema))
 		}
 		if x.release, err = x.reserve(x.ctx, own+largest); err != nil {
 			return err
@@ -155,7 +156,7 @@ func (x *examination) parseNew() error {
 
 // live returns the subject's versions that are not soft-deleted.
 func (x *examination) live() []Version {
-	return slices.DeleteFunc(slices.Clone(x.versions), func(v Version) bool { return v.Deleted })
+	return without(x.versions, func(v Version) bool { return v.Deleted })
 }
 
 // inherit gives a request without metadata or rules those of the latest version, and adds the configured ones.
@@ -184,7 +185,7 @@ func (x *examination) conflicts(earlier []Version) (reasons []string, _ error) {
 	}
 	if group := x.config.text(groupField); group != "" {
 		own := x.request.Properties()[group]
-		earlier = slices.DeleteFunc(slices.Clone(earlier), func(v Version) bool { return v.Properties()[group] != own })
+		earlier = without(earlier, func(v Version) bool { return v.Properties()[group] != own })
 	}
 	for _, v := range slices.Backward(earlier) {
 		if x.ctx.Err() != nil {
@@ -216,7 +217,7 @@ func (x *examination) register(want Version, mayImport bool) (v Version, exists 
 		matching, want.Number = x.live(), 0
 		matching = matching[max(len(matching)-1, 0):]
 	}
-	matching = slices.DeleteFunc(slices.Clone(matching), func(v Version) bool {
+	matching = without(matching, func(v Version) bool {
 		return want.ID > 0 && v.ID != want.ID || want.Number > 0 && v.Number != want.Number ||
 			v.Deleted && !(x.importing && want.Number > 0)
 	})

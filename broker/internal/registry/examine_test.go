@@ -3,8 +3,10 @@ package registry
 import (
 	"encoding/json"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/wire/schema"
@@ -250,5 +252,38 @@ func TestCacheCountsSchemasThatShareImports(t *testing.T) {
 				t.Errorf("%s: the cache grew by %d bytes, and the schema alone takes %d", s.Text, added, s.cost())
 			}
 		}
+	}
+}
+
+// The leader copies a subject's versions to examine a registration, and again to see that they have not changed.
+func TestRegistrationCopiesVersionsTwice(t *testing.T) {
+	const versions, rounds = 2000, 20
+	allocated := func(earlier int32) int64 {
+		h := newHistory(t)
+		text := func(n int32) string { return oneField(fmt.Sprintf(`"type":"int","default":%d`, n)) }
+		for n := int32(1); n <= earlier; n++ {
+			h.raw(schemaKey("s", n), schemaValue("s", n, n, text(n)))
+		}
+		prepareAndDecide := func() {
+			decide, err := h.r.prepare(t.Context(), rpc.SchemaWrite{Op: opRegister, Subject: "s",
+				Value: string(encodeVersion(Version{Schema: avroText(text(0))}))})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c, err := decide(h.state); err != nil || len(c.records) != 1 {
+				t.Fatal(c, err)
+			}
+		}
+		prepareAndDecide() // parses the stored versions
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range rounds {
+			prepareAndDecide()
+		}
+		runtime.ReadMemStats(&after)
+		return int64(after.TotalAlloc-before.TotalAlloc) / rounds
+	}
+	if copies := (allocated(versions) - allocated(1)) / (versions * int64(unsafe.Sizeof(Version{}))); copies > 4 {
+		t.Errorf("a registration allocates as much as %d copies of the versions", copies)
 	}
 }

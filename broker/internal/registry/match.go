@@ -18,7 +18,7 @@ func (x *examination) find(versions []Version) (_ Version, found bool, err error
 	}
 	// A serializer sends the types that an Avro schema references inlined, and the fingerprint covers that.
 	inlined := x.request.Type == schema.Avro && len(x.request.References) == 0
-	candidates := slices.DeleteFunc(slices.Clone(versions), func(v Version) bool {
+	candidates := without(versions, func(v Version) bool {
 		return v.Type != x.request.Type || !inlined && !x.request.sameReferences(v.Schema) || !x.request.acceptsContract(v)
 	})
 	return x.newest(candidates, func(s *summary) bool { return s.fingerprint == x.parsed.Fingerprint() })
@@ -26,7 +26,7 @@ func (x *examination) find(versions []Version) (_ Version, found bool, err error
 
 // findLiteral is find among the versions with the request's references and contract, by text or by literal fingerprint.
 func (x *examination) findLiteral(versions []Version) (_ Version, found bool, err error) {
-	candidates := slices.DeleteFunc(slices.Clone(versions), func(v Version) bool { return !x.request.accepts(v.Schema) })
+	candidates := without(versions, func(v Version) bool { return !x.request.accepts(v.Schema) })
 	if v, found := withText(candidates, x.request.Text); found {
 		return v, true, nil
 	}

@@ -54,6 +54,9 @@ func (p *parser) reserve(ctx context.Context, bytes int64) (release func(), err 
 
 // footprint estimates the memory for parsing a schema. Each reference counts once, and the texts are parsed one at a time.
 func (p *parser) footprint(s *Schema) int64 {
+	if len(s.References) == 0 {
+		return s.cost()
+	}
 	kept, parsing := int64(0), s.cost()
 	for _, to := range p.closure(s)[1:] {
 		kept += to.referenceCost()

@@ -26,12 +26,20 @@ func (f Filter) admits(v *entry) bool {
 
 // copies returns the versions that pass the filter.
 func (f Filter) copies(entries []*entry) (out []Version) {
-	for _, v := range entries {
+	for i, v := range entries {
 		if f.admits(v) {
-			out = append(out, v.Version)
+			out = append(slices.Grow(out, len(entries)-i), v.Version)
 		}
 	}
 	return out
+}
+
+// without returns the versions that drop does not select. The result may share their memory, so it is read-only.
+func without(versions []Version, drop func(Version) bool) []Version {
+	if !slices.ContainsFunc(versions, drop) {
+		return versions
+	}
+	return slices.DeleteFunc(slices.Clone(versions), drop)
 }
 
 func bySubjectAndNumber(a, b Version) int {

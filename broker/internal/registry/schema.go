@@ -126,6 +126,9 @@ func (s *Schema) sameReferences(o *Schema) bool {
 	if len(s.References) != len(o.References) {
 		return false
 	}
+	if len(s.References) == 0 {
+		return true
+	}
 	targets := make(map[string]versionKey, len(s.References))
 	for _, r := range s.References {
 		targets[r.Name] = s.target(r)
