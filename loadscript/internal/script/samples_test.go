@@ -39,10 +39,12 @@ func TestTableArgumentsThatCannotApply(t *testing.T) {
 		`gen.file("orders.csv", json = True, header = False)`:        "json = True needs a header",
 		`gen.file("orders.csv", json = True, records = "whole")`:     "apply only to the rows of a table",
 		`gen.file("dir", json = True)`:                               "apply only to the rows of a table",
+		`gen.file("orders.jsonl", json = True)`:                      "apply only to the rows of a table",
 		`gen.file("dir/a.txt", skip = 1)`:                            "apply only to the rows of a table",
 		`gen.file("latin1.csv", json = True)`:                        "is not UTF-8 in line 2",
 	} {
-		_, diags := loadFrom(t, map[string]string{"orders.csv": titledTable, "latin1.csv": "name\nM\xfcller\n", "dir/a.txt": "a\nb", "x.star": call})
+		_, diags := loadFrom(t, map[string]string{"orders.csv": titledTable, "latin1.csv": "name\nM\xfcller\n", "dir/a.txt": "a\nb",
+			"orders.jsonl": "{\"id\":1}\n{\"id\":2}\n", "x.star": call})
 		if !strings.Contains(diags, want) {
 			t.Errorf("%s: no %q in\n%s", call, want, diags)
 		}

@@ -16,8 +16,10 @@ type Layout struct {
 	Types map[string]string
 }
 
-// IsTable reports whether the file is a .csv or .tsv file, or another that is converted to JSON.
-func (l *Layout) IsTable() bool { return l.Records == "lines" && (IsTable(l.Name) || l.JSON) }
+// IsTable reports whether the file is a .csv or .tsv file, or another that is converted to JSON and is not JSON already.
+func (l *Layout) IsTable() bool {
+	return l.Records == "lines" && (IsTable(l.Name) || (l.JSON && !isJSONName(l.Name)))
+}
 
 func (l *Layout) hasHeader() bool { return l.Header == nil || *l.Header }
 

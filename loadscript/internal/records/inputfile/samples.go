@@ -14,6 +14,11 @@ func IsTable(name string) bool {
 	return ext == ".csv" || ext == ".tsv"
 }
 
+func isJSONName(name string) bool {
+	ext := extension(name)
+	return ext == ".json" || ext == ".jsonl" || ext == ".ndjson"
+}
+
 func extension(name string) string { return path.Ext(strings.TrimSuffix(strings.ToLower(name), ".gz")) }
 
 // Samples returns the records of a file that decompresses to at most limit bytes.
