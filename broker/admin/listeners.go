@@ -1,14 +1,15 @@
 package admin
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Listener is a broker's advertised address, with the security settings that a client needs for it.
@@ -19,40 +20,65 @@ type Listener struct {
 	Mechanisms []string `json:"mechanisms"` // SASL mechanisms; empty without SASL
 }
 
-// Listeners lists the client listeners of the first broker, from its settings. It omits those without an address that
-// clients can use.
+// Listeners lists the client listeners of the first broker that answers, by ID, from its settings. It omits those without
+// an address that clients can use.
 func (c *Client) Listeners(ctx context.Context) ([]Listener, error) {
-	brokers, err := c.Brokers(ctx)
+	answers, _, err := c.listenersByBroker(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(brokers) == 0 {
-		return nil, fmt.Errorf("list listeners: %w", ErrUnreachable)
-	}
-	return c.brokerListeners(ctx, brokers[0].ID)
+	return answers[0], nil
 }
 
-// BootstrapServers returns the address of the named listener on each live broker that has it, in the order of their IDs.
-// If some brokers do not answer, it returns the others' addresses and an error.
-func (c *Client) BootstrapServers(ctx context.Context, listener string) ([]string, error) {
-	brokers, err := c.Brokers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	listeners, errs := make([][]Listener, len(brokers)), make([]error, len(brokers))
-	var wg sync.WaitGroup
-	for i, b := range brokers {
-		wg.Go(func() { listeners[i], errs[i] = c.brokerListeners(ctx, b.ID) })
-	}
-	wg.Wait()
-
-	var addresses []string
-	for _, l := range slices.Concat(listeners...) {
+// BootstrapServers returns the address of the named listener on each broker that has it, in the order of their IDs.
+// missing has the IDs of the brokers that are fenced or did not answer.
+func (c *Client) BootstrapServers(ctx context.Context, listener string) (addresses []string, missing []int32, err error) {
+	answers, missing, err := c.listenersByBroker(ctx)
+	for _, l := range slices.Concat(answers...) {
 		if strings.EqualFold(l.Name, listener) {
 			addresses = append(addresses, l.Address)
 		}
 	}
-	return addresses, errors.Join(errs...)
+	return addresses, missing, err
+}
+
+// listenersByBroker returns the listeners of each live broker that answers, and the IDs of the other brokers. It fails
+// if none answers.
+func (c *Client) listenersByBroker(ctx context.Context) (answers [][]Listener, missing []int32, err error) {
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
+	nodes, _, err := c.nodes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	listeners, errs := make([][]Listener, len(nodes)), make([]error, len(nodes))
+	limitWait := sync.OnceFunc(func() { time.AfterFunc(probeTimeout, cancel) })
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		if n.State == "away" {
+			continue
+		}
+		wg.Go(func() {
+			listeners[i], errs[i] = c.brokerListeners(ctx, n.ID)
+			if errs[i] == nil {
+				limitWait()
+			}
+		})
+	}
+	wg.Wait()
+
+	for i, n := range nodes {
+		if n.State == "away" || errs[i] != nil {
+			missing = append(missing, n.ID)
+		} else {
+			answers = append(answers, listeners[i])
+		}
+	}
+	if len(answers) == 0 {
+		return nil, nil, cmp.Or(cmp.Or(errs...), fmt.Errorf("list listeners: %w", ErrUnreachable))
+	}
+	return answers, missing, nil
 }
 
 func (c *Client) brokerListeners(ctx context.Context, id int32) ([]Listener, error) {

@@ -79,11 +79,13 @@ broker behind a silent network partition. Raise the timeouts for a slow link or 
 				return fmt.Errorf("%w: listener %s (%s) requires authentication: specify --user", errUsage, a.Name, a.Address)
 			}
 
-			a.Servers, err = client.BootstrapServers(ctx, a.Name)
-			if len(a.Servers) == 0 {
+			servers, missing, err := client.BootstrapServers(ctx, a.Name)
+			if len(servers) == 0 {
 				return cmp.Or(err, errors.New("the cluster's brokers changed: run the command again"))
-			} else if err != nil {
-				fmt.Fprintf(messages(c), "note: add the brokers that did not answer to the bootstrap servers: %v\n", err)
+			}
+			a.Servers = servers
+			for _, id := range missing {
+				fmt.Fprintf(messages(c), "note: broker %d is fenced or did not answer: add its address to the bootstrap servers\n", id)
 			}
 			if a.TLS() && a.CA == "" {
 				fmt.Fprintln(messages(c),
