@@ -43,9 +43,9 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 	}
 	if err != nil {
 		code = exitCode(err)
-		reasons := []string{err.Error()}
+		reasons := []string{describeFailure(err)}
 		if kclient.IsDenied(err) {
-			reasons = []string{strings.Replace(err.Error(), kclient.ErrUnreachable.Error(), denied, 1), kclient.ACLAdvice(opts.Security)}
+			reasons = append(reasons, kclient.ACLAdvice(opts.Security))
 		}
 		res.Verdict.Reasons = append(res.Verdict.Reasons, reasons...)
 	}
@@ -76,6 +76,14 @@ func Run(ctx context.Context, p *plan.Plan, opts Options) *report.Results {
 
 // denied describes an authorization failure, which has the exit code of an unreachable cluster.
 const denied = "the cluster denied access"
+
+// describeFailure returns the text of an error that stopped a run.
+func describeFailure(err error) string {
+	if kclient.IsDenied(err) {
+		return strings.Replace(err.Error(), kclient.ErrUnreachable.Error(), denied, 1)
+	}
+	return err.Error()
+}
 
 // exitCode classifies an error that stopped a run.
 func exitCode(err error) plan.ExitCode {

@@ -78,7 +78,7 @@ func (s *scenario) ready(ctx context.Context, result *report.Scenario) (bool, er
 		result.Error = "interrupted before the first record"
 		return false, nil
 	}
-	result.Error = err.Error()
+	result.Error = describeFailure(err)
 	result.ExitCode = int(exitCode(err))
 	return false, err
 }

@@ -60,6 +60,24 @@ func TestAnUnreadTopicDoesNotPassItsCheck(t *testing.T) {
 	}
 }
 
+func TestADeniedScenarioDoesNotBlameTheNetwork(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		b := fake(t)
+		const source = `scenario("s", produce(topic("t", partitions = 1)), executor = records(3))`
+		s, err := script.Load(t.Context(), script.Options{Path: "s.star", Source: []byte(source)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Err: kerr.TopicAuthorizationFailed, Count: 1 << 20})
+		res := Run(t.Context(), s.Plan, options(b, Options{}))
+		expect(t, res, plan.ExitUnreachable)
+		if got := res.Scenarios[0].Error; !strings.HasPrefix(got, denied) {
+			t.Errorf("the scenario's error is %q", got)
+		}
+	})
+}
+
 // The topic has an offset, but compaction has left only an empty batch there.
 func TestAnEmptiedTopicPassesItsCheck(t *testing.T) {
 	t.Parallel()
