@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/pace"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // busyLogs is a load on many logs. It must be used in a synctest bubble.
@@ -78,6 +79,7 @@ func (x *busyLogs) writtenBytes() (written, dirty int64) {
 }
 
 func TestManyBusyLogsLeaveNoDirtyPages(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		x := newBusyLogs(t)
 		x.appendUntil(func() bool { return x.batches == 1900 })
@@ -88,6 +90,7 @@ func TestManyBusyLogsLeaveNoDirtyPages(t *testing.T) {
 }
 
 func TestACheckpointOfManyLogsIsNoBurst(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		x := newBusyLogs(t)
 		x.appendUntil(func() bool { return x.batches == 500 })
@@ -126,6 +129,7 @@ func TestACheckpointOfASmallCommitLogDoesNotWait(t *testing.T) {
 
 // A checkpoint that has waited leaves the later batches pending. If it became urgent meanwhile, it writes the earlier ones.
 func TestACheckpointBesidePendingBatchesSurvivesAPowerCut(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, urgent := range []int32{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			x := newBusyLogs(t)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // skewedRuns opens one directory repeatedly, with a wall clock that a test can move. It needs synctest's clock.
@@ -91,6 +92,7 @@ func TestStartWithTheClockAhead(t *testing.T) {
 // The first start without the clock's file replaces the checkpoint, whose time is the only evidence. A power cut at any
 // operation of that start must leave one of the two.
 func TestStartWithTheClockAheadIsCut(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for n, over := int64(0), false; !over; n++ {
 		synctest.Test(t, func(t *testing.T) {
 			mem := disk.NewMem()

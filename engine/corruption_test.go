@@ -285,6 +285,7 @@ func TestPowerCutDuringRepair(t *testing.T) {
 
 // Compaction must neither give corrupt batches a new seal nor fail the disk.
 func TestCompactionStopsAtDamage(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for name, damage := range damages {
 		for _, at := range []int64{5, 7, 13, 200} { // of a batch: in its offset, its epoch and its records
 			t.Run(fmt.Sprint(name, at), func(t *testing.T) {

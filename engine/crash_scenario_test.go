@@ -332,6 +332,7 @@ func closing(e *Engine, l *Log) bool {
 
 // Any failed sync is final, because the next sync of the same file or directory may falsely succeed.
 func TestAFailedSyncIsFinal(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	atEachOperation(t, func(t *testing.T, d *scenario, _ []string, n int64) bool {
 		var left atomic.Int64
 		left.Store(never64)
@@ -358,6 +359,7 @@ func TestAFailedSyncIsFinal(t *testing.T) {
 
 // After any one operation runs out of a resource, the scenario succeeds on retry.
 func TestScenarioSurvivesAShortage(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	atEachOperation(t, func(t *testing.T, d *scenario, outcomes []string, n int64) bool {
 		var left atomic.Int64
 		left.Store(never64)

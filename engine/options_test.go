@@ -208,6 +208,7 @@ func TestSetOptionsOfALogThatIsGone(t *testing.T) {
 // forth. Everything acknowledged under Fsync, or before a change that returned, survives, and so does a prefix of the
 // rest.
 func TestDurabilityChangeCutAnywhere(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	testenv.Slow(t)
 	for n := int64(0); ; n += testenv.Stride() {
 		cut := &cutter{}

@@ -53,6 +53,7 @@ func TestHighWatermarkSurvivesARestart(t *testing.T) {
 // A follower would otherwise give up its compacted records for a leader that lacks them. The power fails at each operation
 // of the compaction; after the last, the checkpoint of the high watermark is lost as well.
 func TestCompactedRecordsCountAsCommitted(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	testenv.Slow(t)
 	const records = 30
 	for n, done := int64(0), false; !done; n++ {

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/pace"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const (
@@ -92,6 +93,7 @@ func (x *burstLoad) checkPowerCut(seed uint64, keep float64) {
 }
 
 func TestWhatAbsorbsABurst(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for name, c := range map[string]struct {
 		adjust           func(*Options)
 		absorbs, mayGrow bool

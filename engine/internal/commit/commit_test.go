@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
@@ -235,6 +236,7 @@ func TestQueueSpaceIsReleasedOnce(t *testing.T) {
 // TestEveryBitOfAFrameIsChecked flips each bit of a log of two frames. Replay must report corruption, not a torn write
 // (C2). The exception is the last frame once its mark is lost, where the two cannot be distinguished.
 func TestEveryBitOfAFrameIsChecked(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	fs, r := newDisk(t), newRecorder()
 	c := start(t, fs, r, 0)
 	for i := range 2 {

@@ -205,6 +205,7 @@ func TestEverySectorOfAMarkAndItsFrame(t *testing.T) {
 // TestAMarkProvesEarlierFrames flips every bit of the last frame and wipes each of its sectors. With a mark after the
 // frame, replay must report corruption. A flip in the mark itself is harmless.
 func TestAMarkProvesEarlierFrames(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, frames := range []int{1, 3} {
 		s := newStepWriter(t, true)
 		for range frames {

@@ -26,6 +26,7 @@ var fullSeed = flag.Uint64("full.seed", 0, "seed of TestLogRotatesOnAFullDisk; 0
 // moment, even between a failure and its handling. The log must keep rotating through its first two files, and survive
 // a power cut at any failure.
 func TestLogRotatesOnAFullDisk(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	seed := testenv.Seed(*fullSeed)
 	refused, rounds := 0, testenv.Rounds(100, 100)
 	for i := range uint64(rounds) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // wiped is a commit log whose checkpoints succeed within a second. It runs in a synctest bubble.
@@ -86,6 +87,7 @@ func (w *wiped) holders() (n int) {
 
 // Whenever a frame was written, and whether its file is the current one, a spare or the prepared one, it is gone a day later.
 func TestFramesAreWipedWithinADay(t *testing.T) {
+	testenv.SkipSlowRace(t)
 	for _, idle := range []time.Duration{0, wipePeriod - time.Minute, wipePeriod + wipeGrace, 50 * time.Hour} {
 		for _, frames := range []int{1, 20, 50} {
 			synctest.Test(t, func(t *testing.T) {
