@@ -48,7 +48,7 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race compile-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
@@ -117,12 +117,18 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 # The race tests of package broker are in broker/tests. Package pace is the only concurrent one in its folder.
 CONCURRENT = $(filter-out ./broker $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(MODULE)/%,./%,$(shell $(GO) list -find ./...))) \
 	./loadscript/internal/plan/pace
+RACED = $(or $(PACKAGES),$(if $(TEST_NIGHTLY),./...,$(CONCURRENT)))
 
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
 test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
 test-race: ## the in-process tests of the concurrent packages under the race detector; TEST_NIGHTLY=1 for all; PACKAGES=
-	$(TESTED) -race -short $(TEST) $(or $(PACKAGES),$(if $(TEST_NIGHTLY),./...,$(CONCURRENT)))
+	$(TESTED) -race -short $(TEST) $(RACED)
+
+# This fills the build cache for test-race, so that .ci/run can compile while other tests wait.
+.PHONY: compile-race
+compile-race:
+	@$(GO) list -race -export -deps -test $(RACED) >/dev/null
 
 .PHONY: test-nightly
 test-nightly: export TEST_NIGHTLY := 1
