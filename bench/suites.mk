@@ -23,7 +23,7 @@ benchmark-replicated benchmark-tls: NEED_SPACE ?= 30GB
 
 ##@ Benchmarks
 .PHONY: benchmark
-benchmark: ## the storage, protocol, client and targets suites and a report, under 20 minutes; needs only Go; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
+benchmark: ## the storage, protocol, client and targets suites and a report, about 20 minutes; needs only Go; BENCHTIME= COUNT= RECORD=1 (saves the results and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, targets, and a report'
 	@$(CHECK_SPACE)
 	$(MAKE) benchmark-storage
@@ -41,18 +41,18 @@ benchmark-storage: BENCHTIME ?= 300ms
 benchmark-storage: COUNT ?= 5
 benchmark-storage: STREAMBUS_BENCH_GIB ?= 1
 benchmark-storage: export FILL ?= 0
-benchmark-storage: ## the storage engine beside bare programs, and then benchmark-techniques, about 4 minutes; FULL=1 runs all cases, about 8; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
+benchmark-storage: ## the storage engine beside bare programs, and then benchmark-techniques, about 7 minutes; FULL=1 runs all cases, about 11; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads beside bare programs on the same disk'
 	@$(call STORAGE,storage,^BenchmarkStorage_(Write|Read|Sequential|Random|Recovery)$$,$(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x ./engine ./broker/internal/server/listen)
 	@$(if $(value BENCH),,sleep 20; $(if $(filter file,$(origin FILL)),unset FILL;) $(MAKE) --no-print-directory benchmark-techniques)
 
 .PHONY: benchmark-techniques
 benchmark-techniques: BENCHTIME ?= 150ms
-benchmark-techniques: COUNT ?= 24
+benchmark-techniques: COUNT ?= 64
 # Only the baselines write through the page cache, so a virtual machine's unused memory would inflate the gains.
 benchmark-techniques: export FILL ?= 1
 benchmark-techniques: STREAMBUS_BENCH_GIB ?= $(if $(VOLUME),0.125,1)
-benchmark-techniques: ## what group commit, writing once, io_uring, mapped indexes and zero-copy sends gain, about 2 minutes; BENCHTIME=150ms COUNT=24 BENCH=regexp VOLUME=cloud RECORD=1
+benchmark-techniques: ## what group commit, writing once, io_uring, mapped indexes and zero-copy sends gain, about 4 minutes; BENCHTIME=150ms COUNT=64 BENCH=regexp VOLUME=cloud RECORD=1
 	@echo '== techniques: the engine with and without each, in paired rounds'
 	@$(call STORAGE,techniques,^BenchmarkStorage_(GroupCommit|WriteOnce|Uring|Index|Send)$$,-benchtime 1x -count $(COUNT) ./engine ./broker/internal/server/listen)
 

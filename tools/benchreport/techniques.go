@@ -47,6 +47,9 @@ func techniqueRows(s set) (rows []tableRow) {
 				continue
 			}
 			got := test.Compare(stats.Metric{Higher: t.higher, Margin: techniqueMargin}, without, with)
+			if got.Verdict == stats.Within && max(got.Hi, 1/got.Lo) > 1+techniqueMargin {
+				got.Verdict = stats.Undecided // the pairs exclude a loss, but not a gain
+			}
 			rows = append(rows, tableRow{from: r, cells: []string{t.title + ", " + t.shown + r.setupNote(),
 				r.figure(t.unit), r.figure("without-" + t.unit), fmt.Sprintf("%.2f", got.Ratio), string(got.Verdict)}})
 		}

@@ -34,3 +34,12 @@ func TestTechniquesAreJudgedByTheirPairs(t *testing.T) {
 		wantAll(t, strings.Join(strings.Fields(got), " "), c.want)
 	}
 }
+
+func TestALikelyGainIsNotWithinTheMargin(t *testing.T) {
+	var lines strings.Builder
+	for i := range 24 {
+		fmt.Fprintf(&lines, "BenchmarkStorage_Send/cached/response=1MiB 1 %d CPU-s/GB 100 without-CPU-s/GB\n", []int{70, 70, 100}[i%3])
+	}
+	_, got := summaryOf(t, record(t, t.TempDir(), "techniques.txt", "2026-01-01T00:00:00Z", lines.String()), 80)
+	wantAll(t, strings.Join(strings.Fields(got), " "), "0.70 undecided")
+}
