@@ -18,7 +18,7 @@
 #     --set super.users=User:CN=admin
 #
 # Any --user works. Docker's default seccomp profile blocks io_uring; the broker then falls back to system calls.
-FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
+FROM --platform=$BUILDPLATFORM golang:1.27-bookworm AS build
 ARG TARGETARCH
 WORKDIR /shell
 RUN dpkg --add-architecture $TARGETARCH && apt-get update \

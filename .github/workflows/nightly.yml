@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - run: make lint-workflows
 
@@ -32,7 +32,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - name: Add the loopback addresses that Linux has by default
         if: runner.os == 'macOS'
@@ -49,8 +49,13 @@ jobs:
           fetch-depth: 0 # TestMixedVersions builds earlier releases from the history
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
+      - uses: actions/setup-python@v6 # reads .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients stores kubernetes pyright
       - run: sudo -E env "PATH=$PATH" make test-nightly
@@ -73,8 +78,13 @@ jobs:
           fetch-depth: 0 # the upgrade case packages an earlier release
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
+      - uses: actions/setup-python@v6 # reads .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install platforms containers
       - run: sudo -E env "PATH=$PATH" make test-platforms TEST_NIGHTLY=1 STRICT=1
@@ -87,7 +97,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - run: make test-race TEST_NIGHTLY=1
 
@@ -99,7 +109,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
@@ -119,8 +129,13 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
+      - uses: actions/setup-python@v6 # reads .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
@@ -139,7 +154,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - run: sudo .ci/install micromamba
       - run: .ci/install integrations
@@ -152,8 +167,13 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
+      - uses: actions/setup-python@v6 # reads .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-docs
@@ -165,7 +185,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - run: make demo
       - uses: actions/upload-artifact@v7

@@ -21,13 +21,18 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - name: the tag is the version that the programs report
         run: |
           make build
           test "$(bin/streambus version --json | jq -r .version)" = "$GITHUB_REF_NAME"
       - run: make test-release
+      - uses: actions/setup-python@v6 # reads .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: sudo .ci/install micromamba
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients platforms
       - run: sudo -E env "PATH=$PATH" make lint test test-e2e test-platforms STRICT=1
@@ -44,7 +49,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
       - uses: goreleaser/goreleaser-action@v7
         with:

@@ -40,14 +40,14 @@ fetch() {
 jars() { mvn -q -B --strict-checksums -f "$1" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD"; }
 venv() { python3 -m venv . && bin/pip install -q -r "$1"; }
 npms() { cp "$here/node/package.json" . && npm install --no-audit --no-fund; }
-# @platformatic/kafka needs a newer Node.js than Debian has.
+# Debian's Node.js is too old.
 nodejs() {
-	if node -e 'const [major, minor] = process.versions.node.split("."); process.exit(major * 100 + +minor >= 2406 ? 0 : 1)'; then
+	if node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)'; then
 		ln -s "$(command -v node)" node
 	elif command -v micromamba; then
 		micromamba create -y -q -p "$PWD/conda" --override-channels -c conda-forge "$(cat "$1")" && ln -s conda/bin/node node
 	else
-		echo 'Node.js 24.6 or later was not found: install it, or run .ci/install micromamba'
+		echo 'Node.js 26 or later was not found: install it, or run .ci/install micromamba'
 		return 1
 	fi
 }

@@ -16,7 +16,7 @@ import (
 
 // module has tests that pass, skip, fail in a subtest, panic and do not compile.
 var module = map[string]string{
-	"go.mod": "module example.org/m\n\ngo 1.26\n",
+	"go.mod": "module example.org/m\n\ngo 1.27\n",
 	"a/a_test.go": `package a
 
 import "testing"
