@@ -11,9 +11,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// gzipFraming is the size of a member's shortest header and its trailer. Java ignores a rest that is no longer.
-const gzipFraming = 18
-
 // gunzipper is a pooled decoder with the reader it reads from, so that a decode allocates neither.
 type gunzipper struct {
 	in   []byte
@@ -116,7 +113,7 @@ func (g *gunzipper) nextMember(m *mode) error {
 		return io.EOF
 	}
 	err := g.member(m)
-	if err == nil && len(rest) > gzipFraming {
+	if err == nil {
 		m.tolerate() // librdkafka cannot read a second member
 		return nil
 	}
