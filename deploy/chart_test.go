@@ -129,11 +129,11 @@ func TestChartRefusesMistakes(t *testing.T) {
 func TestChartWithValuesFiles(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
-		"config: {log.retention.ms: 9223372036854775807}":                     "put it in quotes",
-		"config: {log.retention.ms: '9223372036854775807'}":                   "--set=log.retention.ms=9223372036854775807",
-		"userID: 1000650000":                                                  "runAsUser: 1000650000\n        runAsGroup: 1000650000\n        fsGroup: 1000650000\n",
-		"{userID: ~, groupID: 2000}":                                          "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
-		"{userID: auto, groupID: 2000}":                                       "runAsNonRoot: true\n        runAsGroup: 2000\n        fsGroup: 2000\n",
+		"config: {log.retention.ms: 9223372036854775807}":   "put it in quotes",
+		"config: {log.retention.ms: '9223372036854775807'}": "--set=log.retention.ms=9223372036854775807",
+		"userID: 1000650000":            "runAsUser: 1000650000\n        runAsGroup: 1000650000\n        fsGroup: 1000650000\n",
+		"{userID: ~, groupID: 2000}":    "runAsUser: 10001\n        runAsGroup: 2000\n        fsGroup: 2000\n",
+		"{userID: auto, groupID: 2000}": "runAsNonRoot: true\n        runAsGroup: 2000\n        fsGroup: 2000\n",
 		"{mesh: ~, restore: ~, jobs: ~, podLabels: ~, tls: {trustBundle: ~}}": "kind: StatefulSet", // as after --reuse-values
 		"config: {super.users: ['User:admin', 'Group:ops']}":                  "--set=super.users=User:admin;Group:ops",
 		"userID: auto": "runAsNonRoot: true\n        fsGroupChangePolicy",

@@ -19,11 +19,11 @@ func TestReplayIsRefusedWithAdvice(t *testing.T) {
 		t.Fatal(err)
 	}
 	for args, want := range map[string]string{
-		`replay("../c")`:               "--allow-read",
-		`replay(".")`:                  "is not a file",
-		`replay("c", to = "t")`:        "give each one to send its destination",
-		`replay("c", to = {"z": "t"})`: `no records of topic "z"`,
-		`replay("c", speed = 0)`:       "a number above 0",
+		`replay("../c")`:                                    "--allow-read",
+		`replay(".")`:                                       "is not a file",
+		`replay("c", to = "t")`:                             "give each one to send its destination",
+		`replay("c", to = {"z": "t"})`:                      `no records of topic "z"`,
+		`replay("c", speed = 0)`:                            "a number above 0",
 		`replay("c", speed = 2), rate = 5, duration = "1s"`: "given twice",
 		`replay("c"), produce("t")`:                         "needs its own rate",
 		`replay("c", speed = "max"), produce("t")`:          "a scenario beside it",
