@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -34,9 +33,6 @@ type commandLine struct {
 	settings []script.Setting
 	help     bool
 }
-
-// strconvTail matches the Go-specific end of pflag's error messages.
-var strconvTail = regexp.MustCompile(`: strconv\..*$`)
 
 // splitArgs classifies the arguments and parses the known flags.
 func splitArgs(flags *pflag.FlagSet, args []string) (commandLine, error) {
@@ -75,11 +71,7 @@ func splitArgs(flags *pflag.FlagSet, args []string) (commandLine, error) {
 		}
 	}
 	if err := flags.Parse(known); err != nil {
-		want := ": want a whole number"
-		if strings.Contains(err.Error(), "strconv.ParseBool") {
-			want = ": want true or false"
-		}
-		return cl, usagef("%s", strconvTail.ReplaceAllString(err.Error(), want))
+		return cl, usagef("%v", err)
 	}
 	return cl, nil
 }

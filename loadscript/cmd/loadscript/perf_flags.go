@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -48,7 +47,7 @@ func (f *perfFlags) command(cmd *cobra.Command, run func(cmd *cobra.Command) err
 	flags.BoolVar(&f.printMetrics, "print-metrics", false, "print loadscript's own figures at the end")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := flags.Parse(normalizePerfArgs(flags, args)); err != nil {
-			return flagError(cmd, errors.New(strconvTail.ReplaceAllString(err.Error(), "")))
+			return flagError(cmd, err)
 		}
 		switch {
 		case flags.Changed("help"):

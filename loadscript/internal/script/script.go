@@ -29,7 +29,7 @@ type Options struct {
 	Bundled  bool               // Path names a script embedded in package scripts
 	Settings []Setting          // command-line parameters, in order
 	Print    io.Writer          // output of print(); nil = discard
-	MaxSteps uint64             // per file; 0 = 10 million, about 100 ms
+	MaxSteps uint64             // per file; 0 = 10 million
 	Timeout  time.Duration      // for all files together; 0 = 10 s
 	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
@@ -52,7 +52,7 @@ type Options struct {
 
 	MaxMemory uint64 // bytes, enforced only by package sandbox; 0 = 512 MiB
 
-	// OnStep, if set, is called with the current position before each interpreter step.
+	// OnStep, if set, is called with the current position at each interpreter step: a call, a return or a loop's iteration.
 	OnStep func(file string, line, col int32)
 }
 

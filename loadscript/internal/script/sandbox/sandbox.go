@@ -1,6 +1,6 @@
 // Package sandbox evaluates scripts in a child process with bounded memory and time.
 //
-// A step limit bounds neither memory nor the time of a single built-in: "a" * (1 << 29) is one step, and max(range(1 <<
+// A step limit bounds neither memory nor the time of a single built-in: "a" * (1 << 29) takes no step, and max(range(1 <<
 // 60)) never ends. Read therefore evaluates the script in a sandbox: a child process of the same executable
 // (Init) under resource limits. The child publishes its current position in shared memory, so a diagnostic can
 // name the line even after the child is killed.
@@ -10,7 +10,7 @@
 //	           <--response (fd 3, gob)---------------
 //	           <--trace (fd 4, a mapped file)--------
 //
-// The trace is one page, little endian. The child updates it before each step:
+// The trace is one page, little endian. The child updates it at each step:
 //
 //	| line 4 | column 4 | length 4 | file name, length bytes |
 package sandbox
@@ -261,9 +261,9 @@ func (r *child) nearMemoryLimit() bool {
 	return ok && uint64(use.Maxrss)*1024 > r.opts.MaxMemory/2
 }
 
-// scriptError returns a diagnostic at the child's last traced position.
+// scriptError returns a diagnostic at the child's last traced position, which an operator or a built-in may have left.
 func (r *child) scriptError(message, example string) error {
-	d := script.Diagnostic{Message: message, Example: example, Width: 1}
+	d := script.Diagnostic{Message: message + " (at or after this line)", Example: example, Width: 1}
 	le := binary.LittleEndian
 	n := min(le.Uint32(r.trace[8:]), traceBytes-12)
 	d.Pos = plan.Pos{File: string(r.trace[12 : 12+n]), Line: int(le.Uint32(r.trace)), Column: int(le.Uint32(r.trace[4:]))}
