@@ -11,7 +11,7 @@ ignore ./bin
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/aclements/go-moremath v0.0.0-20210112150236-f10218a38794
-	github.com/bazelbuild/buildtools v1.0.0-rc.1
+	github.com/bazel-contrib/buildtools/v10 v10.3.0
 	github.com/bufbuild/protocompile v0.14.1
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/creack/pty v1.1.25
@@ -54,7 +54,6 @@ require (
 )
 
 require (
-	github.com/bazel-contrib/buildtools/v10 v10.2.0 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dustin/go-humanize v1.1.0 // indirect

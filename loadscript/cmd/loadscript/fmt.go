@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/bazelbuild/buildtools/build"
+	"github.com/bazel-contrib/buildtools/v10/build"
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
