@@ -161,6 +161,7 @@ benchmark-tls: TLS_PEERS = bin/peers -tls -round $(BENCHTIME) -count $(COUNT) $(
 benchmark-tls: build install-peers ## one broker and three replicas against Apache Kafka, with TLS on every listener, about 50 minutes; BENCHTIME=1s COUNT=3 MIB=3200 LOADS=stock,steady SETTLE=2.5s KAFKA_JARS=dir RECORD=1
 	@echo '== TLS: one broker each, and then clusters of three'
 	@$(KEPT) -name tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),3200) -loads $(LOADS) kafka
+	@sleep 20 # The pause keeps that load out of the next preflight check.
 	@$(KEPT) -name replicated-tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),1024) -loads replicated kafka
 
 .PHONY: benchmark-scenarios
