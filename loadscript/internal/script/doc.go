@@ -22,6 +22,6 @@
 //	S3  A plan is returned only if it has no errors; an error in one call does not hide errors in the next.
 //	S4  Every diagnostic points into a file that the user wrote.
 //
-// Load runs in the caller's process, where steps bound time but not memory: 'a' * (1<<28) takes 256 MiB in one step. The
+// Load runs in the caller's process, where steps bound time but not memory: 'a' * (1<<28) takes 256 MiB and no step. The
 // commands use sandbox.Read, which runs Load in a child process under resource limits.
 package script
