@@ -36,7 +36,10 @@ if not brokers and duration > 6 * every:
 # A client that moves a connection to another broker adds a few descriptors and goroutines there, once. A run of an hour or
 # two must not extrapolate that step.
 connections = "%d/h" % int(60 / min(max(duration / dur("1h"), 1), 6))
-leaks = no_leaks() if duration >= dur("6h") else no_leaks(descriptors = connections, goroutines = connections)
+
+# A slope per hour needs an hour, and brokers that run for a good part of it. A shorter run is a trial of everything else.
+trial = duration < dur("1h") or 6 * every < dur("20m")
+leaks = no_leaks(optional = trial) if duration >= dur("6h") else no_leaks(descriptors = connections, goroutines = connections, optional = trial)
 
 scenario(
     "soak",
@@ -59,7 +62,7 @@ scenario(
     thresholds = [
         "produce.latency.p99 < 100ms",
         threshold("produce.latency.p99 < 200ms", window = max(dur("1s"), min(dur("1m"), duration / 4)), of_windows = 0.999, outside_faults = True),
-        trend("produce.latency.p99", slope = "< 2%/h"),
+        trend("produce.latency.p99", slope = "< 2%/h", optional = trial),
         "consume.lag.max{group=loadscript-ledger} < %d" % max(1000, int(30 * (per_second(rate) or 5000))),
         "errors.rate < 0.01%",
     ] + ([] if brokers else leaks),  # a remote cluster's processes cannot be inspected

@@ -55,15 +55,21 @@ var verdictCases = []verdictCase{
 		},
 		change: func(sc *plan.Scenario) { sc.Watch = []plan.Watch{{Group: "billing"}} },
 	},
-	{name: "a run is too short for its trend", warning: "produce.rate grows was not checked", change: func(sc *plan.Scenario) {
-		sc.Trends = []plan.Trend{{Expr: "produce.rate grows", Metric: "produce.rate", Op: ">", Value: 1e12, Per: time.Hour}}
-	}},
+	{name: "a run is too short for its trend", want: plan.ExitInvalid, reason: "steady state for produce.rate grows", change: withTrend(false)},
+	{name: "it is too short for an optional one", warning: "produce.rate grows was not checked", change: withTrend(true)},
 	{
 		name: "acks=1 loses a record", broker: mock.Options{Bug: mock.Lose, At: 15}, warning: "records, which acks=1 allows",
 		change: func(sc *plan.Scenario) { sc.Produce[0].Acks, sc.Verify = "1", []plan.Invariant{plan.NoCorruption} },
 	},
 	{name: "the broker takes a third of the load", broker: mock.Options{Capacity: 33}, warning: "the load was not sustained: achieved"},
 	{name: "nothing is verified", warning: "were not checked", change: func(sc *plan.Scenario) { sc.Verify = nil }},
+}
+
+// withTrend adds a trend that needs a run of an hour.
+func withTrend(optional bool) func(*plan.Scenario) {
+	return func(sc *plan.Scenario) {
+		sc.Trends = []plan.Trend{{Expr: "produce.rate grows", Metric: "produce.rate", Op: ">", Value: 1e12, Per: time.Hour, Optional: optional}}
+	}
 }
 
 // withIdleReader adds a group that is so slow that it reads only the first probe record.

@@ -67,10 +67,10 @@ func (l *lifetime) fit(p plan.Trend) fit {
 	}
 	meanT, meanY = meanT/float64(len(smooth)), meanY/float64(len(smooth))
 	scale := 1.0
-	if p.Relative {
+	if p.Relative && meanY != 0 { // No metric is negative, so one whose mean is 0 is flat.
 		scale = math.Abs(meanY)
 	}
-	if scale == 0 || span <= 0 {
+	if span <= 0 {
 		return fit{}
 	}
 	var tt, ty float64
@@ -126,17 +126,7 @@ func (f fit) plus(g fit) fit {
 	}
 }
 
-// A slope per hour needs a run of an hour, half of which is steady state, and a lifetime of a quarter of an hour. Less
-// mostly shows caches filling.
-const (
-	minSteadyFraction  = 0.45 // of the slope's unit of time, in all lifetimes; slightly below half, for the restarts
-	minLifetimeDivisor = 8    // of that unit: the steady state of the longest lifetime
-	minTrendPoints     = 20
-)
-
-func (f fit) longEnough(p plan.Trend) bool {
-	return f.points >= minTrendPoints && float64(f.span) >= minSteadyFraction*float64(p.Per) && f.longest >= p.Per/minLifetimeDivisor
-}
+func (f fit) longEnough(p plan.Trend) bool { return p.LongEnough(f.points, f.span, f.longest) }
 
 // Filling caches explain modest growth in a short run: a healthy broker gains a fifth between its fifth and tenth minute.
 const (
@@ -148,7 +138,7 @@ const (
 // whole unit of the limit allow. That verdict needs no extrapolation.
 func (f fit) runaway(p plan.Trend) bool {
 	growth := min(f.slope*float64(f.longest)/float64(p.Per), f.rise) - f.fall // the line alone overstates a single step
-	return isUpper(p.Op) && !f.longEnough(p) && f.points >= minTrendPoints && f.longest >= minRunawaySpan &&
+	return isUpper(p.Op) && !f.longEnough(p) && f.points >= plan.MinTrendPoints && f.longest >= minRunawaySpan &&
 		!compare(f.slope, p.Op, p.Value) && growth > max(p.Value, 0)+startUpGrowth*f.level
 }
 

@@ -146,8 +146,7 @@ func (m *Monitor) Observe(t measure.Sample, phase string) {
 			continue
 		}
 		w.observe(t)
-		onlyWarns := m.schedule.Plan.CorrectnessOnly && plan.MeasuresSpeed(w.plan.Metric)
-		if w.plan.Abort && !w.slo && !onlyWarns {
+		if w.plan.Abort && !w.slo && m.schedule.Plan.Enforces(w.plan.Metric) {
 			if why := w.abortReason(); why != "" {
 				m.abort(w.plan.Expr + ": " + why)
 			}

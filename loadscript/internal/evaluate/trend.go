@@ -137,7 +137,7 @@ func worse(p plan.Trend, a, b fit) fit {
 }
 
 // result evaluates the trend. A weak result, from a run too short or too noisy to tell the slope from its limit, does
-// not fail the run.
+// not fail the trend. See requireEvidence for the short run.
 func (tr *trend) result() report.Trend {
 	p := tr.plan
 	out := report.Trend{Expr: p.Expr, Shown: notMeasured}
@@ -158,10 +158,14 @@ func (tr *trend) result() report.Trend {
 		out.Detail = fmt.Sprintf("it had no value for %.0f of %.0f s", tr.missing, tr.seconds)
 		return out
 	}
+	tooShort := "the run is too short for it: it needs " + p.Needs()
 	if f.weight == 0 {
-		out.Weak = points
+		if points {
+			out.Weak, out.Short, out.Detail = true, true, tooShort
+		}
 		return out
 	}
+
 	unit := unitOf(p.Metric)
 	if p.Relative {
 		unit = plan.UnitPercent
@@ -177,8 +181,7 @@ func (tr *trend) result() report.Trend {
 	case f.runaway(p):
 		out.Detail += ", in which it grew by more than start-up explains"
 	case !f.longEnough(p):
-		out.Weak, out.Detail = true, fmt.Sprintf("run too short for a reliable trend: it needs %s, and %s between restarts",
-			plan.FormatDuration(max(p.Per, 2*minTrendPoints*time.Second)), plan.FormatDuration(2*p.Per/minLifetimeDivisor))
+		out.Weak, out.Short, out.Detail = true, true, tooShort
 	case f.noisy(p):
 		out.Weak, out.Detail = true, "too noisy to tell from the limit, "+out.Detail
 	}

@@ -62,6 +62,7 @@ func TestTrends(t *testing.T) {
 		"fast growth for 2 minutes":     {perHour, 2 * time.Minute, never, func(age, _ float64) float64 { return 10 + 3600*age }, false, math.NaN()},
 		"a slow oscillation":            {perHour, 2 * time.Hour, never, func(age, _ float64) float64 { return 100 + 50*math.Mod(age*2, 1) }, false, math.NaN()},
 		"2 % of the mean an hour":       {relative, time.Hour, never, func(age, _ float64) float64 { return 100 + 2*age }, true, 2},
+		"always zero":                   {relative, time.Hour, never, func(_, _ float64) float64 { return 0 }, false, 0},
 		"downwards is fine":             {relative, time.Hour, never, func(age, _ float64) float64 { return 100 - 2*age }, false, 0},
 	} {
 		rng = rand.New(rand.NewPCG(1, 1))

@@ -34,10 +34,14 @@ func (ev *Evaluator) requireEvidence(r *report.Scenario) {
 
 	list := slices.Clone(ev.outcome.UnmatchedPaths)
 	for i, t := range ev.plan.Thresholds {
-		// Under --correctness-only, not even a miss of such a threshold changes the verdict.
-		if got := r.Thresholds[i]; got.Skipped && !(ev.plan.CorrectnessOnly && plan.MeasuresSpeed(t.Metric)) {
+		if got := r.Thresholds[i]; got.Skipped && ev.plan.Enforces(t.Metric) {
 			list = append(list, report.Finding{Name: "samples of " + r.ThresholdName(i), Required: "> 0",
 				Measured: "0, because " + got.Detail + ": change the load, or remove the threshold"})
+		}
+	}
+	for i, t := range ev.plan.Trends {
+		if r.Trends[i].Short && ev.plan.Requires(t) {
+			list = append(list, report.Finding{Name: "steady state for " + t.Expr, Required: t.Needs(), Measured: "less: " + plan.TrendAdvice})
 		}
 	}
 	if ev.plan.ForbidsAllReplies() && !ev.applicationWorked() {

@@ -86,7 +86,11 @@ func (s *Scenario) criteria() []string {
 		lines = append(lines, line)
 	}
 	for _, t := range s.Trends {
-		lines = append(lines, t.Expr)
+		line := t.Expr
+		if t.Optional {
+			line += ", only a warning if the run is too short"
+		}
+		lines = append(lines, line)
 	}
 	for _, t := range s.Targets {
 		line := t.Expr

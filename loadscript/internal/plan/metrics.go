@@ -176,6 +176,9 @@ func MeasuresSpeed(name string) bool {
 	return name == "consume.lag" || name == "late" || name == "dropped"
 }
 
+// Enforces reports whether a missed limit on the named metric fails the scenario.
+func (s *Scenario) Enforces(metric string) bool { return !s.CorrectnessOnly || !MeasuresSpeed(metric) }
+
 // LookupMetric finds a metric by name.
 func LookupMetric(name string) (Metric, bool) {
 	for _, m := range metrics {

@@ -10,6 +10,7 @@ func (p *Plan) Notes() (list []Problem) {
 	required := p.judgesApplication()
 	for i := range p.Scenarios {
 		list = append(list, p.Scenarios[i].unsentSteps(required)...)
+		list = append(list, p.Scenarios[i].shortTrends()...)
 		list = append(list, p.lacksEvidence(i)...)
 		for _, st := range p.Scenarios[i].Stages {
 			if st.Note != "" {

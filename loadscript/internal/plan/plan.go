@@ -418,6 +418,7 @@ type Trend struct {
 	Value    float64       `json:"value"`
 	Relative bool          `json:"relative,omitempty"` // "2%/h"
 	Per      time.Duration `json:"per_ns"`
+	Optional bool          `json:"optional,omitempty"` // a run that is too short for it only warns
 }
 
 // Steady ends the warm-up when the metric's slope and spread over a rolling window are within a fraction of its mean.

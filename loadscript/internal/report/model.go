@@ -424,11 +424,12 @@ type Trend struct {
 	Shown  string  `json:"shown"`
 	Pass   bool    `json:"pass"`
 	Weak   bool    `json:"weak"`             // the run was too short or too noisy to tell the slope from its limit
+	Short  bool    `json:"short,omitempty"`  // it is weak because the run was too short
 	Detail string  `json:"detail,omitempty"` // what the slope was fitted to, or why it is weak
 	Warn   bool    `json:"warn,omitempty"`   // it was missed, which the run only reports; Pass is false
 }
 
-// Failed reports whether the trend fails the run. A weak one proves nothing, so it is only a warning.
+// Failed reports whether the trend fails the run. A weak one does not prove that the limit was exceeded.
 func (t *Trend) Failed() bool { return !t.Pass && !t.Weak && !t.Warn }
 
 // Probe is one trial of find_max_rate. A rate may have several.

@@ -106,6 +106,34 @@ func TestACheckThatSawNothingDoesNotPass(t *testing.T) {
 	}
 }
 
+// The plan warns of exactly the runs that are too short for their trends.
+func TestATrendThatWasNotJudgedDoesNotPass(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		trend, duration string
+		correctnessOnly bool
+		code            plan.ExitCode
+		says            string
+	}{
+		"one value":            {trend: `slope = "< 1%/h"`, duration: "1s", code: plan.ExitInvalid, says: "1h of load, 15m between restarts"},
+		"too few values":       {trend: `slope = "< 1%/s"`, duration: "20s", code: plan.ExitInvalid, says: "20 values in the second half"},
+		"too short":            {trend: `slope = "< 1%/h"`, duration: "1m", code: plan.ExitInvalid, says: plan.TrendAdvice},
+		"optional":             {trend: `slope = "< 1%/h", optional = True`, duration: "1m", says: "was not checked"},
+		"speed does not count": {trend: `slope = "< 1%/h"`, duration: "1m", correctnessOnly: true, says: "was not checked"},
+		"long enough":          {trend: `slope = "< 50%/min"`, duration: "1m"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := scripted(t, fmt.Sprintf(`produce("t", value = "v"), rate = "5/s", duration = %q, thresholds = [trend("produce.rate", %s)]`,
+				c.duration, c.trend), plan.Defaults{})
+			p.Scenarios[0].CorrectnessOnly = c.correctnessOnly
+			if notes := p.Notes(); (len(notes) == 1) != (c.code == plan.ExitInvalid) {
+				t.Errorf("the plan has the notes %v", notes)
+			}
+			bubble(t, func(t *testing.T) { expectVerdict(t, Run(t.Context(), p, options(fake(t), Options{})), c.code, c.says) })
+		})
+	}
+}
+
 // invalidIf returns the exit code of a run that is invalid for the given reason, or that passes without one.
 func invalidIf(reason string) plan.ExitCode {
 	if reason == "" {

@@ -248,14 +248,15 @@ var checkTables = []*Builtin{
 	{
 		Name: "trend", Since: since, Max: 1, Returns: "a threshold on a slope, for scenario(thresholds = …)", build: buildTrend,
 		Doc: "Limits a metric's slope, to detect leaks and gradual degradation. The slope is a least-squares fit to the second half of each " +
-			"process lifetime, so neither start-up nor restarts affect it. A run shorter than the slope's unit of time only gives a warning, " +
-			"unless it grows by more than start-up explains.",
+			"process lifetime, so neither start-up nor restarts affect it. A run shorter than the slope's unit of time is invalid, " +
+			"or fails if the metric grows by more than start-up explains.",
 		Example: `trend("broker.memory.rss", slope = "< 1MiB/h")`,
 		Params: []Param{
 			{Name: "metric", Type: typeSeries, Doc: "a metric with a per-second series; see `loadscript doc thresholds`",
 				Example: `"broker.memory.rss"`},
 			{Name: "slope", Type: typeString,
 				Doc: "an operator, then a value in the metric's unit or as a percentage of its mean, per unit of time", Example: `"< 2%/h"`},
+			{Name: "optional", Type: typeBool, Default: starlark.False, Since: "0.10", Doc: "only warn if the run is too short for the trend"},
 		},
 	},
 }

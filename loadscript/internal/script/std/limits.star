@@ -12,12 +12,12 @@ def complete(rate):
     """No dropped records, under 0.1% errors, and at least this rate. Pass slightly less than the offered rate."""
     return ["dropped <= 0", "errors.rate < 0.1%", "produce.rate >= %s" % rate]
 
-def no_leaks(memory = "1MiB/h", descriptors = "1/h", goroutines = "10/h"):
+def no_leaks(memory = "1MiB/h", descriptors = "1/h", goroutines = "10/h", optional = False):
     """Trends that limit the growth of a broker's memory, file descriptors and goroutines."""
     return [
-        trend("broker.memory.rss", slope = "< " + memory),
-        trend("broker.fds", slope = "< " + descriptors),
-        trend("broker.goroutines", slope = "< " + goroutines),
+        trend("broker.memory.rss", slope = "< " + memory, optional = optional),
+        trend("broker.fds", slope = "< " + descriptors, optional = optional),
+        trend("broker.goroutines", slope = "< " + goroutines, optional = optional),
     ]
 
 def survives(unavailable = "10s", recovery = "30s", group = None, lag = "100k"):
