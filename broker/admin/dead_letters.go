@@ -163,15 +163,19 @@ func (all Letters) count() (n int64) {
 	return n
 }
 
-// first returns at most n letters.
-func (all Letters) first(n int64) (some Letters) {
+// cut returns the first n letters, and the others.
+func (all Letters) cut(n int64) (first, rest Letters) {
 	for _, r := range all {
-		if n > 0 {
-			r.Last = min(r.Last, r.First+n-1)
-			some, n = append(some, r), n-(r.Last-r.First+1)
+		taken := min(n, r.Last-r.First+1)
+		if taken > 0 {
+			first = append(first, LetterRange{r.Partition, r.First, r.First + taken - 1})
 		}
+		if r.First+taken <= r.Last {
+			rest = append(rest, LetterRange{r.Partition, r.First + taken, r.Last})
+		}
+		n -= taken
 	}
-	return some
+	return first, rest
 }
 
 func (all Letters) contains(partition int32, offset int64) bool {

@@ -22,7 +22,7 @@ type RedriveOptions struct {
 	Letters Letters            // only these; empty means all
 	Filter  func(*Record) bool // gets the job's key and value, and the letter's headers and timestamp
 	Max     int                // 0 means no limit
-	Again   bool               // include the letters that were redriven before
+	Again   bool               // include the letters that were, or may have been, redriven before
 
 	DryRun   bool
 	Progress func(redriven int) // optional; called with the number so far
@@ -53,6 +53,10 @@ const (
 	statusTaken = "taken" // by a concurrent redrive; such a letter has no row
 )
 
+// reasonInDoubt is the failure of a letter whose job a redrive must not produce unless it is told to.
+const reasonInDoubt = "an interrupted redrive may have produced this job, and the records that would show it were deleted; " +
+	"if the job has not run, name its letter in `streambus group redrive --again --letters`"
+
 // maxClockSkew is by how much the clock of a producer, or of another redrive, may differ.
 const maxClockSkew = time.Minute
 
@@ -70,7 +74,8 @@ const (
 // other. The rows are in the order of each partition of the dead-letter topic, and are valid even with an error.
 //
 // If ctx ends, it finishes the chunk of letters that it has begun. If the process or a broker is killed, the next call
-// finds the jobs that were produced without a receipt, reports their letters as redriven, and does not repeat them.
+// finds the jobs that were produced without a receipt, reports their letters as redriven, and does not repeat them. If
+// those jobs may have been deleted since, their letters fail until a call with Again.
 //
 // Concurrent calls take turns, and each skips the letters that another has redriven meanwhile.
 func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, error) {
@@ -169,7 +174,7 @@ func (r *redriver) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if r.receipts, err = r.c.readReceipts(ctx, r.o.DeadLetterTopic); err == nil && r.o.Again {
-		clear(r.receipts.newest) // only those of a concurrent redrive count
+		clear(r.receipts.redriven) // only those of a concurrent redrive count
 	}
 	return err
 }
@@ -194,7 +199,7 @@ func (r *redriver) countPartitions(ctx context.Context) error {
 // add adds a record of the dead-letter topic to the chunk, if it is a selected letter of the group.
 func (r *redriver) add(rec *Record) {
 	l, group, ok := parseDeadLetter(rec)
-	if ok && group == r.o.Group && (r.o.Topic == "" || r.o.Topic == l.Topic) && r.receipts.covers(rec) && !r.receipts.has(rec) &&
+	if ok && group == r.o.Group && (r.o.Topic == "" || r.o.Topic == l.Topic) && r.receipts.covers(rec) && !r.receipts.redriven.has(rec) &&
 		(len(r.o.Letters) == 0 || r.o.Letters.contains(rec.Partition, rec.Offset)) {
 		switch n := r.partitions[l.Topic]; {
 		case !r.topics[l.Topic]:
@@ -271,12 +276,14 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 	byTopic := map[string][]*deadLetter{}
 	for _, l := range letters {
 		switch {
-		case r.receipts.has(l.letter) && r.receipts.recovered.contains(l.letter.Partition, l.letter.Offset):
+		case r.receipts.redriven.has(l.letter) && r.receipts.recovered.contains(l.letter.Partition, l.letter.Offset):
 			l.Status, l.duplicates = StatusRedriven, nil
 			r.warn("an interrupted redrive had produced some of these jobs, and they were not produced again")
-		case r.receipts.has(l.letter):
+		case r.receipts.redriven.has(l.letter):
 			l.Status, l.duplicates = statusTaken, nil
 		case l.Status != "" || l.duplicates != nil:
+		case r.receipts.inDoubt.has(l.letter) && !r.o.Again:
+			l.fail(reasonInDoubt)
 		case r.o.DryRun:
 			l.Status = StatusPending
 		default:

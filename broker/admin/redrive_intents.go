@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -20,6 +21,7 @@ import (
 // identifies them by their producer ID and sequence numbers, because an application may produce jobs with equal content.
 type intent struct {
 	Topic      string                 `json:"topic"`
+	TopicID    []byte                 `json:"topic_id"` // zeros if the cluster has none
 	Producer   batch.ProducerID       `json:"producer"`
 	Newest     int64                  `json:"newest"` // as in receipt
 	Partitions map[int32]intendedJobs `json:"partitions"`
@@ -42,7 +44,7 @@ func (r *receipts) intend(ctx context.Context, group string, s *sender, letters 
 	if err != nil {
 		return err
 	}
-	in := &intent{Topic: s.topic, Producer: s.id, Partitions: map[int32]intendedJobs{}}
+	in := &intent{Topic: s.topic, TopicID: s.topicID[:], Producer: s.id, Partitions: map[int32]intendedJobs{}}
 	for p, run := range byPartition {
 		if int(p) >= len(s.queues) { // the sender refuses these jobs
 			continue
@@ -61,58 +63,97 @@ func (r *receipts) claimResolved(ctx context.Context, group string, waiting func
 			return deadline, err
 		}
 		x := receipt{Group: group, Ends: r.own}
-		var letters Letters
+		var produced, inDoubt Letters
 		for _, in := range r.intents[group] {
-			var produced Letters
-			if produced, err = r.c.findJobs(ctx, in); err != nil {
+			var found, doubted Letters
+			found, doubted, err = r.c.findJobs(ctx, in)
+			if err != nil {
 				err = fmt.Errorf("look for the jobs of an interrupted redrive: %w", err)
 				break
 			}
-			letters, x.Newest = append(letters, produced...), max(x.Newest, in.Newest)
+			produced, inDoubt, x.Newest = append(produced, found...), append(inDoubt, doubted...), max(x.Newest, in.Newest)
 		}
-		x.Letters, x.Resolved = letters.String(), err == nil
+		x.Letters, x.InDoubt, x.Resolved = produced.String(), inDoubt.String(), err == nil
 		if err := errors.Join(err, r.append(context.WithoutCancel(ctx), x)); err != nil {
 			return deadline, err
 		}
-		r.recovered = append(r.recovered, letters...)
+		r.recovered = append(r.recovered, produced...)
 	}
 }
 
-// findJobs returns the letters of an intent whose jobs were produced.
-func (c *Client) findJobs(ctx context.Context, in *intent) (produced Letters, err error) {
-	starts, _, err := c.offsetRange(ctx, ConsumeOptions{Topic: in.Topic, From: Position{Kind: AtStart}})
-	if IsUnknownTopic(err) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	letters, spans := map[int32]Letters{}, map[int32]offsetSpan{}
+// findJobs returns the letters of an intent whose jobs were produced, and those of which that can no longer be known.
+func (c *Client) findJobs(ctx context.Context, in *intent) (produced, inDoubt Letters, err error) {
+	letters, traces := map[int32]Letters{}, map[int32]*jobTrace{}
 	for p, jobs := range in.Partitions {
+		letters[p], err = ParseLetters(jobs.Letters)
+		if err != nil {
+			return nil, nil, err
+		}
+		traces[p] = &jobTrace{jobs: letters[p].count(), next: jobs.Offset, gap: true} // until its partition is found
+	}
+	if err := c.traceJobs(ctx, in, traces); err != nil && !IsUnknownTopic(err) {
+		return nil, nil, err
+	}
+
+	for _, p := range slices.Sorted(maps.Keys(traces)) {
+		n, certain, err := traces[p].produced()
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s-%d %w", in.Topic, p, err)
+		}
+		found, rest := letters[p].cut(n)
+		produced = append(produced, found...)
+		if !certain {
+			inDoubt = append(inDoubt, rest...)
+		}
+	}
+	return produced, inDoubt, nil
+}
+
+// traceJobs fills in the traces of those partitions of an intent that still exist.
+func (c *Client) traceJobs(ctx context.Context, in *intent, traces map[int32]*jobTrace) error {
+	call, done := c.withTimeout(ctx)
+	defer done()
+	topics, err := c.lookupTopics(call, []string{in.Topic})
+	if err != nil {
+		return err
+	}
+	// A recreated topic has lost the jobs, and so may a mirror's copy, which has another ID too.
+	sameTopic := bytes.Equal(topics[0].ID[:], in.TopicID)
+	starts, ends, err := c.offsetRange(ctx, ConsumeOptions{Topic: in.Topic, From: Position{Kind: AtStart}})
+	if err != nil {
+		return err
+	}
+	spans := map[int32]offsetSpan{}
+	for p, t := range traces {
 		if _, exists := starts[p]; exists {
-			spans[p] = offsetSpan{jobs.Offset, math.MaxInt64}
-			if letters[p], err = ParseLetters(jobs.Letters); err != nil {
-				return nil, err
-			}
+			spans[p] = offsetSpan{t.next, math.MaxInt64}
+			t.trimmed, t.end, t.gap = starts[p] > t.next, ends[p], !sameTopic || ends[p] < t.next
 		}
 	}
 	if len(spans) == 0 {
-		return nil, nil
+		return nil
 	}
 	appended, err := c.appendedJobs(ctx, in, slices.Collect(maps.Keys(spans)))
 	if err != nil {
-		return nil, err
+		return err
+	}
+	for p, n := range appended {
+		traces[p].appended, traces[p].remembered = n, sameTopic
 	}
 
 	// A leader forgets an idle producer, and knows of jobs that may yet be truncated, so the logs decide.
 	var mu sync.Mutex
-	committed, incomplete := map[int32]int64{}, maps.Clone(letters)
+	incomplete := maps.Clone(spans)
 	o := ConsumeOptions{Topic: in.Topic, onBatch: func(p int32, b batch.Batch) {
+		mu.Lock()
+		defer mu.Unlock()
+		t := traces[p]
+		t.advance(b)
 		if b.ProducerID() == in.Producer {
-			mu.Lock()
-			defer mu.Unlock()
-			if committed[p] = in.jobsUpTo(p, b.LastSequence()); committed[p] >= letters[p].count() {
-				delete(incomplete, p)
-			}
+			t.committed, t.gap = in.jobsUpTo(p, b.LastSequence()), !sameTopic
+		}
+		if t.committed >= t.jobs {
+			delete(incomplete, p)
 		}
 	}}
 	err = c.consumeSpans(ctx, o, spans, func(*Record) error {
@@ -123,20 +164,44 @@ func (c *Client) findJobs(ctx context.Context, in *intent) (produced Letters, er
 		}
 		return nil
 	})
-	if err = cmp.Or(err, ctx.Err()); err != nil && !errors.Is(err, errDone) {
-		return nil, err
+	if errors.Is(err, errDone) {
+		return nil
 	}
+	return cmp.Or(err, ctx.Err())
+}
 
-	for _, p := range slices.Sorted(maps.Keys(spans)) {
-		n := committed[p]
-		if starts[p] > spans[p].first { // retention may have deleted the jobs
-			n = max(n, appended[p])
-		} else if n < min(appended[p], letters[p].count()) {
-			return nil, fmt.Errorf("%s-%d has jobs that are not replicated yet; try again when its replicas are in sync", in.Topic, p)
-		}
-		produced = append(produced, letters[p].first(n)...)
+// jobTrace is the evidence that one partition has of an intent's jobs.
+type jobTrace struct {
+	jobs      int64 // in the intent
+	committed int64 // according to the sequence numbers in the log
+
+	remembered bool  // the leader still knows the producer
+	appended   int64 // according to the leader
+
+	next, end int64 // the offset after the last batch that was read, and the partition's end offset
+	trimmed   bool  // the log starts after the first job's offset
+	gap       bool  // records are missing between the last job that was found and next
+}
+
+// advance moves the trace past a batch, and notes whether retention or compaction has deleted records on the way.
+func (t *jobTrace) advance(b batch.Batch) {
+	t.gap = t.gap || int64(b.BaseOffset()) > t.next || b.Count() <= b.LastOffsetDelta()
+	t.next = max(t.next, int64(b.NextOffset()))
+}
+
+// produced returns how many of the jobs were produced. If that is not certain, the others may have been produced too.
+func (t *jobTrace) produced() (n int64, certain bool, err error) {
+	switch appended := min(t.appended, t.jobs); {
+	case t.committed >= t.jobs:
+		return t.jobs, true, nil
+	case !t.remembered:
+		return t.committed, !t.gap && t.next >= t.end && appended <= t.committed, nil
+	case appended <= t.committed:
+		return t.committed, true, nil
+	case t.trimmed: // Compaction keeps the last batch of a producer that the leader knows, but retention does not.
+		return appended, true, nil
 	}
-	return produced, nil
+	return 0, false, errors.New("has jobs that are not replicated yet; try again when its replicas are in sync")
 }
 
 // jobsUpTo returns how many records a partition has from its first job up to a sequence number.

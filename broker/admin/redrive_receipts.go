@@ -33,14 +33,24 @@ type receipt struct {
 
 	Intent   *intent `json:"intent,omitempty"`
 	Resolved bool    `json:"resolved,omitempty"` // every job of the group's earlier intents that was produced has a receipt
+	InDoubt  string  `json:"in_doubt,omitempty"` // or is among these letters, whose jobs may have been produced and deleted
+}
+
+// letterSet has the Newest of each letter's receipt, by partition and offset.
+type letterSet map[[2]int64]int64
+
+func (s letterSet) has(letter *Record) bool {
+	newest, ok := s[[2]int64{int64(letter.Partition), letter.Offset}]
+	return ok && letter.Timestamp.UnixMilli() <= newest
 }
 
 // receipts are the receipts of a dead-letter topic.
 type receipts struct {
 	c      *Client
 	topic  string
-	newest map[[2]int64]int64 // by partition and offset, of the letters that still exist
-	exists bool               // the topic
+	exists bool // the topic
+
+	redriven, inDoubt letterSet // of the letters that still exist
 
 	start, end map[int32]int64 // of the dead-letter topic, when the redrive began
 	next       int64           // the offset of the next receipt to read
@@ -56,8 +66,8 @@ func (c *Client) readReceipts(ctx context.Context, deadLetterTopic string) (*rec
 	if err != nil {
 		return nil, err
 	}
-	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), newest: map[[2]int64]int64{}, start: start, end: end,
-		intents: map[string][]*intent{}}
+	r := &receipts{c: c, topic: ReceiptTopic(deadLetterTopic), start: start, end: end,
+		redriven: letterSet{}, inDoubt: letterSet{}, intents: map[string][]*intent{}}
 	call, done := c.withTimeout(ctx)
 	defer done()
 	if _, err := c.lookupTopics(call, []string{r.topic}); errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -76,15 +86,8 @@ func (r *receipts) read(ctx context.Context) error {
 	_, err := r.c.Consume(ctx, o, func(rec *Record) error {
 		var x receipt
 		err := json.Unmarshal(rec.Value, &x)
-		letters, lettersErr := ParseLetters(x.Letters)
-		if err = cmp.Or(err, lettersErr); err != nil {
+		if err = cmp.Or(err, r.note(r.redriven, x.Letters, x.Newest), r.note(r.inDoubt, x.InDoubt, x.Newest)); err != nil {
 			return fmt.Errorf("offset %d of %s is not a receipt, and only redrive may write to that topic: %v", rec.Offset, r.topic, err)
-		}
-		for _, l := range letters {
-			for o := max(l.First, r.start[l.Partition]); o <= l.Last && o < r.end[l.Partition]; o++ {
-				at := [2]int64{int64(l.Partition), o}
-				r.newest[at] = max(r.newest[at], x.Newest)
-			}
 		}
 		if x.Intent != nil {
 			r.intents[x.Group] = append(r.intents[x.Group], x.Intent)
@@ -98,14 +101,20 @@ func (r *receipts) read(ctx context.Context) error {
 	return cmp.Or(err, ctx.Err())
 }
 
+// note adds those letters of a list that still exist to a set.
+func (r *receipts) note(set letterSet, list string, newest int64) error {
+	letters, err := ParseLetters(list)
+	for _, l := range letters {
+		for o := max(l.First, r.start[l.Partition]); o <= l.Last && o < r.end[l.Partition]; o++ {
+			at := [2]int64{int64(l.Partition), o}
+			set[at] = max(set[at], newest)
+		}
+	}
+	return err
+}
+
 // covers reports whether a letter existed when the redrive began. The receipts of later ones are not kept.
 func (r *receipts) covers(letter *Record) bool { return letter.Offset < r.end[letter.Partition] }
-
-// has reports whether a letter was redriven.
-func (r *receipts) has(letter *Record) bool {
-	newest, ok := r.newest[[2]int64{int64(letter.Partition), letter.Offset}]
-	return ok && letter.Timestamp.UnixMilli() <= newest
-}
 
 // create creates the topic if necessary.
 func (r *receipts) create(ctx context.Context) error {

@@ -66,6 +66,32 @@ func TestRedriveClaims(t *testing.T) {
 	}
 }
 
+func TestJobTrace(t *testing.T) {
+	for name, c := range map[string]struct {
+		trace jobTrace
+		want  string
+	}{
+		"all are in the log":                {jobTrace{committed: 5, gap: true}, "5"},
+		"the others were never sent":        {jobTrace{committed: 2, next: 9, end: 9}, "2"},
+		"the leader confirms that":          {jobTrace{committed: 2, remembered: true, appended: 2, gap: true}, "2"},
+		"the leader knows of deleted ones":  {jobTrace{remembered: true, appended: 3, trimmed: true}, "3"},
+		"the leader has uncommitted ones":   {jobTrace{committed: 2, remembered: true, appended: 3}, "not replicated yet"},
+		"later records were deleted":        {jobTrace{committed: 2, gap: true, next: 9, end: 9}, "2 or more"},
+		"the last records were deleted":     {jobTrace{committed: 2, next: 7, end: 9}, "2 or more"},
+		"the leader has later intents' too": {jobTrace{remembered: true, appended: 8, trimmed: true}, "5"},
+	} {
+		c.trace.jobs = 5
+		n, certain, err := c.trace.produced()
+		got := fmt.Sprint(n)
+		if !certain {
+			got += " or more"
+		}
+		if (err == nil && got != c.want) || (err != nil && !strings.Contains(err.Error(), " "+c.want+";")) {
+			t.Errorf("%s: got %s, %v; want %s", name, got, err, c.want)
+		}
+	}
+}
+
 func TestKeyPlacement(t *testing.T) {
 	for i, partitioner := range keyPartitioners {
 		for partitions, want := range map[int32]bool{3: false, 4: true} {

@@ -74,7 +74,7 @@ and CREATE, READ and WRITE on the .redriven topic.
 	f.StringVar(&letters, "letters", "", "only these letters: a `LIST` of PARTITION:OFFSET and PARTITION:FIRST-LAST")
 	f.StringVar(&where, "where", "", "only the letters that match this `QUERY`")
 	f.IntVarP(&o.Max, "max", "n", 0, "redrive at most this many letters; 0 means no limit")
-	f.BoolVar(&o.Again, "again", false, "include the letters that were redriven before")
+	f.BoolVar(&o.Again, "again", false, "include the letters that were, or may have been, redriven before")
 	f.StringVar(&o.DeadLetterTopic, "dead-letter-topic", "", "read the letters from this `TOPIC` (default: the group's setting)")
 	return c
 }

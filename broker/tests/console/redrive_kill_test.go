@@ -15,6 +15,8 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -116,4 +118,87 @@ func TestRedriveAfterKill(t *testing.T) {
 			q.redrive(admin.RedriveOptions{}, "")
 		})
 	}
+}
+
+// If a killed redrive's jobs are deleted, and the leader forgets their producer, nothing shows whether they ran.
+func TestRedriveAfterKillAndDeletion(t *testing.T) {
+	t.Parallel()
+	trim := func(q failedQueue) {
+		_, err := q.root.Trim(q.t.Context(), "jobs", nil, admin.Position{Kind: admin.AtEnd})
+		q.must(err)
+	}
+	recreate := func(q failedQueue) {
+		_, err := q.root.DeleteTopics(q.t.Context(), false, "jobs")
+		q.must(err)
+		_, err = q.root.CreateTopics(q.t.Context(), admin.NewTopic{Partitions: 1, Replication: 1}, "jobs")
+		q.must(err)
+	}
+	compact := func(q failedQueue) {
+		_, err := q.root.AlterSettings(q.t.Context(), admin.Resource{Topic: "jobs"},
+			map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "1", "segment.ms": "1"}, nil, false)
+		q.must(err)
+		testenv.Eventually(q.t, "compaction has deleted the jobs", func() bool {
+			_, err := q.root.Produce(q.t.Context(), admin.ProduceOptions{Topic: "jobs", Layout: `%k %v\n`}, strings.NewReader("k newer\n"))
+			q.must(err)
+			return !slices.ContainsFunc(q.records("jobs"), isJob)
+		})
+	}
+	const found, inDoubt = "0:0 redriven, 0:1 redriven", "0:0 failed:, 0:1 failed:"
+	for name, c := range map[string]struct {
+		before  string
+		forgets bool
+		deletes func(failedQueue)
+		want    string
+		jobs    int // that the topic then has
+	}{
+		"the leader remembers them": {`"resolved"`, false, trim, found, 0},
+		"the log still has them":    {`"resolved"`, true, func(failedQueue) {}, found, 2},
+		"nothing was produced":      {"job 0", true, trim, found, 2},
+		"retention":                 {`"resolved"`, true, trim, inDoubt, 0},
+		"compaction":                {`"resolved"`, true, compact, inDoubt, 0},
+		"a recreated topic":         {`"resolved"`, false, recreate, inDoubt, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := harness.StartWeb(t, "log.retention.check.interval.ms=50")
+			q := failedQueue{t, b.Root, "jobs"}
+			b.SeedDeadLetters("jobs", 1, 2)
+			killRedrive(t, b, "jobs", func(request []byte) bool { return bytes.Contains(request, []byte(c.before)) })
+			if c.forgets {
+				forgetProducers(q, kadm.NewClient(b.Client()))
+			}
+			c.deletes(q)
+
+			expect := func(o admin.RedriveOptions, want string, jobs int) {
+				t.Helper()
+				o.Topic = "jobs" // The group has no offsets in a recreated topic.
+				q.redrive(o, want)
+				if got := slices.DeleteFunc(q.records("jobs"), func(r *kgo.Record) bool { return !isJob(r) }); len(got) != jobs {
+					t.Fatalf("the topic has %d jobs, want %d", len(got), jobs)
+				}
+			}
+			expect(admin.RedriveOptions{}, c.want, c.jobs)
+			if c.want == inDoubt {
+				expect(admin.RedriveOptions{DryRun: true}, inDoubt, 0)
+				expect(admin.RedriveOptions{Again: true, Letters: admin.Letters{{First: 1, Last: 1}}}, "0:1 redriven", 1)
+				expect(admin.RedriveOptions{}, "0:0 failed:", 1)
+			}
+		})
+	}
+}
+
+func isJob(r *kgo.Record) bool { return bytes.HasPrefix(r.Value, []byte("job ")) }
+
+// forgetProducers lets the producers of a queue's topic expire.
+func forgetProducers(q failedQueue, cluster *kadm.Client) {
+	const setting = "producer.id.expiration.ms"
+	broker := admin.Resource{Broker: "1"}
+	_, err := q.root.AlterSettings(q.t.Context(), broker, map[string]string{setting: "1"}, nil, false)
+	q.must(err)
+	testenv.Eventually(q.t, "the producers have expired", func() bool {
+		all, err := cluster.DescribeProducers(q.t.Context(), kadm.TopicsSet{q.name: {0: {}}})
+		return err == nil && len(all.SortedProducers()) == 0
+	})
+	_, err = q.root.AlterSettings(q.t.Context(), broker, nil, []string{setting}, false)
+	q.must(err)
 }

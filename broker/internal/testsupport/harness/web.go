@@ -238,7 +238,7 @@ func (b WebBroker) SeedDeadLetters(name string, partitions, n int) {
 
 	var letters []*kgo.Record
 	for i := range n {
-		letter := &kgo.Record{Topic: "dlq." + name, Value: fmt.Append(nil, "job ", i)}
+		letter := &kgo.Record{Topic: "dlq." + name, Key: []byte("k"), Value: fmt.Append(nil, "job ", i)}
 		for field, value := range map[string]any{"topic": name, "partition": i % partitions, "offset": i / partitions, "group": name,
 			"delivery.count": 1, "message": "rejected"} {
 			letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + field, Value: fmt.Append(nil, value)})
