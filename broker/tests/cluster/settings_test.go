@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -120,4 +121,36 @@ func TestConcurrentTopicSettingChanges(t *testing.T) {
 	if i < 0 || strings.Count(all[i].Value, ":") != writers*changes {
 		t.Errorf("after %d appends to %s, the settings are %v", writers*changes, throttledReplicas, all)
 	}
+}
+
+// Unless the operator or the client chooses otherwise, a topic survives the loss of a disk wherever the cluster has a second broker.
+func TestDefaultReplicationFactor(t *testing.T) {
+	t.Parallel()
+	const setting = "default.replication.factor"
+	c := harness.StartCluster(t, setting+"="+config.Find(setting).Default) // in place of the harness's value
+	c.Add(harness.MemDir(t))
+	ctx, a := harness.Context(t), harness.Connect(t, c.Brokers[0].Endpoint)
+	replicasOn(t, a, 4)
+	expect := func(topic string, factor int) {
+		t.Helper()
+		if _, err := a.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: -1}, topic); err != nil {
+			t.Fatal(err)
+		}
+		if all, err := a.Partitions(ctx, topic); err != nil || len(all[0].Replicas) != factor {
+			t.Errorf("%s has the partitions %+v, %v; want %d replicas", topic, all, err, factor)
+		}
+	}
+	set := func(broker, name, value string) {
+		t.Helper()
+		if _, err := a.AlterSettings(ctx, admin.Resource{Broker: broker}, map[string]string{name: value}, nil, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	expect("four-brokers", 3)
+	set("3", "cordoned.log.dirs", "*")
+	set("4", "cordoned.log.dirs", "*")
+	expect("two-usable-brokers", 2)
+	set("", setting, "1")
+	expect("chosen", 1)
 }

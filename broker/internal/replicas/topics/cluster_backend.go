@@ -56,7 +56,11 @@ func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor
 	return policy.Place(i, of, partitions, factor, rand.Uint64())
 }
 
-// factor returns a new topic's replication factor. For internal topics it is capped at the number of usable brokers.
+// automaticFactor is the replication factor that applies if neither the client nor the operator has chosen one.
+const automaticFactor = 3
+
+// factor returns a new topic's replication factor. The automatic one, and that of an internal topic, is capped at the
+// number of usable brokers.
 func (b *clusterBackend) factor(i *meta.Image, s Spec) int {
 	if s.Replicas > 0 {
 		return s.Replicas
@@ -64,7 +68,10 @@ func (b *clusterBackend) factor(i *meta.Image, s Spec) int {
 	if n := InternalReplicationFactor(b.live.View(), &meta.Topic{Name: s.Name, Settings: s.Settings}); n > 0 {
 		return min(n, len(decisions.Usable(i)))
 	}
-	return max(b.live.View().Int("default.replication.factor"), 1)
+	if n := b.live.View().Int("default.replication.factor"); n > 0 {
+		return n
+	}
+	return max(min(automaticFactor, len(decisions.Usable(i))), 1)
 }
 
 func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placement) {
