@@ -37,8 +37,9 @@ fetch() {
 		grep -m1 -iE 'error|not found|no such' "$dest/$name.log" >"$dest/$name.why" || echo "see $name.log" >"$dest/$name.why"
 	fi
 }
-jars() { mvn -q -B --strict-checksums -f "$1" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD"; }
-venv() { python3 -m venv . && bin/pip install -q -r "$1"; }
+# Maven runs for seconds, and the tests send little data, so optimized code would not repay its compilation.
+jars() { MAVEN_OPTS="${MAVEN_OPTS-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn -q -B --strict-checksums -f "$1" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD"; }
+venv() { python3 -m venv . && CFLAGS="${CFLAGS-} -O0" bin/pip install -q -r "$1"; }
 npms() { cp "$here/node/package.json" . && npm install --no-audit --no-fund; }
 # Debian's Node.js is too old.
 nodejs() {
