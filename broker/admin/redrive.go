@@ -50,12 +50,9 @@ const (
 	StatusPending   = "pending"   // in a dry run
 	StatusDuplicate = "duplicate" // of an earlier letter, as a broker's crash can leave; the job is produced once
 
-	statusTaken = "taken" // by a concurrent redrive; such a letter has no row
+	statusTaken   = "taken"            // by a concurrent redrive; such a letter has no row
+	statusInDoubt = "failed: in doubt" // an interrupted redrive may have produced the job
 )
-
-// reasonInDoubt is the failure of a letter whose job a redrive must not produce unless it is told to.
-const reasonInDoubt = "an interrupted redrive may have produced this job, and the records that would show it were deleted; " +
-	"if the job has not run, name its letter in `streambus group redrive --again --letters`"
 
 // maxClockSkew is by how much the clock of a producer, or of another redrive, may differ.
 const maxClockSkew = time.Minute
@@ -103,11 +100,22 @@ func (c *Client) Redrive(ctx context.Context, o RedriveOptions) ([]Redriven, err
 		err = nil
 	}
 	err = cmp.Or(err, ctx.Err())
-	if r.failed > 0 {
-		err = errors.Join(err, fmt.Errorf("%d of the dead letters cannot be redriven, and stay pending; the first, %s, %s",
-			r.failed, r.firstFailure.Letter, r.firstFailure.Status))
+	return r.rows, errors.Join(err, r.failures())
+}
+
+// failures describes the letters that stay pending, if any.
+func (r *redriver) failures() (err error) {
+	doubted := int(r.inDoubt.count())
+	if doubted > 0 {
+		err = fmt.Errorf("%d of the dead letters are in doubt, and stay pending: an interrupted redrive may have produced their "+
+			"jobs, and the records that would show it were deleted; if those jobs have not run, or may run twice, "+
+			"repeat `streambus group redrive` with --again --letters %s", doubted, r.inDoubt)
 	}
-	return r.rows, err
+	if r.failed > doubted {
+		err = errors.Join(err, fmt.Errorf("%d of the dead letters cannot be redriven, and stay pending; the first, %s, %s",
+			r.failed-doubted, r.firstFailure.Letter, r.firstFailure.Status))
+	}
+	return err
 }
 
 // PendingLetters counts a group's dead letters that have not been redriven. Of the options, it uses only Group,
@@ -146,7 +154,8 @@ type redriver struct {
 
 	rows             []Redriven
 	redriven, failed int
-	firstFailure     Redriven
+	inDoubt          Letters  // among the failed
+	firstFailure     Redriven // of the others
 }
 
 func (r *redriver) prepare(ctx context.Context) (err error) {
@@ -203,7 +212,7 @@ func (r *redriver) add(rec *Record) {
 		(len(r.o.Letters) == 0 || r.o.Letters.contains(rec.Partition, rec.Offset)) {
 		switch n := r.partitions[l.Topic]; {
 		case !r.topics[l.Topic]:
-			l.fail("the group has no offsets in this topic; select the topic by name to redrive its jobs anyway")
+			l.fail("the group has no offsets in this topic; name the topic (--topic) to redrive its jobs anyway")
 		case n == 0:
 			l.fail("the job's topic does not exist; create it again")
 		case l.Partition >= n:
@@ -283,7 +292,7 @@ func (r *redriver) redrive(ctx context.Context, letters []*deadLetter) (err erro
 			l.Status, l.duplicates = statusTaken, nil
 		case l.Status != "" || l.duplicates != nil:
 		case r.receipts.inDoubt.has(l.letter) && !r.o.Again:
-			l.fail(reasonInDoubt)
+			l.Status = statusInDoubt
 		case r.o.DryRun:
 			l.Status = StatusPending
 		default:
@@ -328,17 +337,18 @@ func (r *redriver) waiting(atMost time.Duration) {
 // report adds the rows of the letters that have an outcome, and frees their records.
 func (r *redriver) report(letters []*deadLetter) {
 	for _, l := range letters {
-		switch l.letter, l.job = nil, nil; l.Status {
+		at := LetterRange{l.letter.Partition, l.letter.Offset, l.letter.Offset}
+		l.letter, l.job = nil, nil
+		switch l.Status {
 		case "", statusTaken:
 			continue
 		case StatusRedriven:
 			r.redriven++
 		case StatusPending, StatusDuplicate:
+		case statusInDoubt:
+			r.failed, r.inDoubt = r.failed+1, r.inDoubt.add(at)
 		default:
-			r.failed++
-			if r.failed == 1 {
-				r.firstFailure = l.Redriven
-			}
+			r.failed, r.firstFailure = r.failed+1, cmp.Or(r.firstFailure, l.Redriven)
 		}
 		r.rows = append(r.rows, l.Redriven)
 	}

@@ -179,7 +179,10 @@ func TestRedriveAfterKillAndDeletion(t *testing.T) {
 			}
 			expect(admin.RedriveOptions{}, c.want, c.jobs)
 			if c.want == inDoubt {
-				expect(admin.RedriveOptions{DryRun: true}, inDoubt, 0)
+				_, err := q.root.Redrive(t.Context(), admin.RedriveOptions{Group: "jobs", Topic: "jobs", DryRun: true})
+				if err == nil || !strings.HasSuffix(err.Error(), "--again --letters 0:0-1") {
+					t.Errorf("the error does not say how to redrive the letters: %v", err)
+				}
 				expect(admin.RedriveOptions{Again: true, Letters: admin.Letters{{First: 1, Last: 1}}}, "0:1 redriven", 1)
 				expect(admin.RedriveOptions{}, "0:0 failed:", 1)
 			}
