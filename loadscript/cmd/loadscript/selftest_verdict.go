@@ -55,7 +55,7 @@ var verdictCases = []verdictCase{
 		},
 		change: func(sc *plan.Scenario) { sc.Watch = []plan.Watch{{Group: "billing"}} },
 	},
-	{name: "a run is too short for its trend", want: plan.ExitInvalid, reason: "steady state for produce.rate grows", change: withTrend(false)},
+	{name: "a run is too short for its trend", want: plan.ExitInvalid, reason: "it needs 1h of load", change: withTrend(false)},
 	{name: "it is too short for an optional one", warning: "produce.rate grows was not checked", change: withTrend(true)},
 	{
 		name: "acks=1 loses a record", broker: mock.Options{Bug: mock.Lose, At: 15}, warning: "records, which acks=1 allows",

@@ -111,7 +111,7 @@ func (ev *Evaluator) fellBehind(r *report.Scenario) bool {
 	lateReplies := r.Fails("reply.missing") && ev.outcome.Replies.CameLate()
 	// The prefixes are those of the implied thresholds on drops, the drain and watched groups, and of an unread backlog.
 	unfinished := slices.ContainsFunc([]string{"dropped", "converged", "group ", "consume.catch_up"}, r.Fails)
-	return r.Warns(report.NotSustained) || generatorFailed(r.Validity) || timedOut || lateReplies || unfinished
+	return r.Warns(report.NotSustained) || r.Validity.GeneratorFailed() || timedOut || lateReplies || unfinished
 }
 
 // explain returns the first cause that has evidence. For a slow run it also says where the time went, with or without one.

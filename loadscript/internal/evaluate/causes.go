@@ -44,7 +44,7 @@ func (d *diagnosis) saturatedGenerator() string {
 		}
 	}
 	limit := r.Validity.GeneratorLimit
-	if limit != "" && !generatorFailed(r.Validity) && !strings.HasPrefix(limit, "max_in_flight") && d.side == producerSide {
+	if limit != "" && !r.Validity.GeneratorFailed() && !strings.HasPrefix(limit, "max_in_flight") && d.side == producerSide {
 		evidence = append(evidence, limit)
 	}
 	if len(evidence) == 0 {

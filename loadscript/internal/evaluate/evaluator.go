@@ -224,10 +224,6 @@ func Finish(res *report.Results, code plan.ExitCode) {
 	}
 	res.Verdict.Pass = code == plan.ExitPass
 	res.Verdict.ExitCode, res.Verdict.Meaning = int(code), code.String()
-	if code == plan.ExitInvalid && !slices.ContainsFunc(res.Scenarios, func(s report.Scenario) bool { return generatorFailed(s.Validity) }) {
-		// The code's own meaning suggests that loadscript was too slow.
-		res.Verdict.Meaning = "the measurement is invalid: a validity check failed"
-	}
 	if res.Verdict.Pass && len(res.Verdict.Warnings) > 0 {
 		res.Verdict.Meaning = "passed with warnings"
 	}

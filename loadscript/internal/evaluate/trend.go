@@ -158,7 +158,7 @@ func (tr *trend) result() report.Trend {
 		out.Detail = fmt.Sprintf("it had no value for %.0f of %.0f s", tr.missing, tr.seconds)
 		return out
 	}
-	tooShort := "the run is too short for it: it needs " + p.Needs()
+	tooShort := "it needs " + p.Needs()
 	if f.weight == 0 {
 		if points {
 			out.Weak, out.Short, out.Detail = true, true, tooShort

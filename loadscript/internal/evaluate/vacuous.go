@@ -32,23 +32,22 @@ func (ev *Evaluator) requireEvidence(r *report.Scenario) {
 		return
 	}
 
-	list := slices.Clone(ev.outcome.UnmatchedPaths)
 	for i, t := range ev.plan.Thresholds {
-		if got := r.Thresholds[i]; got.Skipped && ev.plan.Enforces(t.Metric) {
-			list = append(list, report.Finding{Name: "samples of " + r.ThresholdName(i), Required: "> 0",
-				Measured: "0, because " + got.Detail + ": change the load, or remove the threshold"})
+		if got := &r.Thresholds[i]; got.Skipped && ev.plan.Enforces(t.Metric) {
+			got.Invalid, got.Detail = true, got.Detail+"; change the load, or remove the threshold"
 		}
 	}
 	for i, t := range ev.plan.Trends {
-		if r.Trends[i].Short && ev.plan.Requires(t) {
-			list = append(list, report.Finding{Name: "steady state for " + t.Expr, Required: t.Needs(), Measured: "less: " + plan.TrendAdvice})
+		if got := &r.Trends[i]; got.Short && ev.plan.Requires(t) {
+			got.Invalid, got.Detail = true, got.Detail+"; "+plan.TrendAdvice
 		}
 	}
+	r.Validity.Findings = append(r.Validity.Findings, ev.outcome.UnmatchedPaths...)
 	if ev.plan.ForbidsAllReplies() && !ev.applicationWorked() {
-		list = append(list, report.Finding{Name: "signs that the application was working", Required: "> 0", Measured: "0, and " + plan.AddEvidence})
+		r.Validity.Findings = append(r.Validity.Findings,
+			report.Finding{Name: "signs that the application was working", Required: "> 0", Measured: "0, and " + plan.AddEvidence})
 	}
-	r.Validity.Findings = append(r.Validity.Findings, list...)
-	r.Validity.Valid = r.Validity.Valid && len(list) == 0
+	r.Validity.Valid = r.Validity.Valid && len(failures(r, false)) == 0
 }
 
 // applicationWorked reports whether the run has evidence that the application under test processed records.

@@ -142,14 +142,9 @@ func (ev *Evaluator) GeneratorLimit(r *report.Scenario) string {
 	return ""
 }
 
-// generatorFailed reports whether a check of the generator's own speed invalidated the measurement.
-func generatorFailed(v report.Validity) bool {
-	return slices.ContainsFunc(v.Findings, func(f report.Finding) bool { return f.Generator && !f.Pass })
-}
-
 // encodingNotes names the flows whose schema may be why the generator reached its limit.
 func (ev *Evaluator) encodingNotes(v report.Validity) (notes []string) {
-	if !generatorFailed(v) {
+	if !v.GeneratorFailed() {
 		return nil
 	}
 	for i := range ev.plan.Produce {

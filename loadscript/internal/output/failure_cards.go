@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -16,7 +17,7 @@ func failureCards(s *report.Scenario) (list []card) {
 		list = append(list, violationsCard(s))
 	}
 	for _, t := range s.Checks() {
-		if t.Kind != "threshold" || t.Status != report.Failed {
+		if t.Kind != "threshold" || t.ExitCode != plan.ExitThreshold {
 			continue
 		}
 		c := card{t.Name, t.Measured, "threshold failed", "bad"}

@@ -132,7 +132,7 @@ func (t *textWriter) scenario(r *report.Results, s *report.Scenario) {
 	case plan.ExitCode(s.ExitCode) == plan.ExitPass && s.Warns(report.Slow):
 		t.wrap("  ", t.paint.warn("The latencies and rates below do not reflect the planned load."))
 	default:
-		t.wrap("  ", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
+		t.wrap("  ", t.paint.bad("INVALID MEASUREMENT: "+s.Validity.Consequence()))
 	}
 	t.failedChecks(r, s, "")
 	t.blank()

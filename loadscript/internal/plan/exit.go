@@ -27,7 +27,7 @@ var exitDocs = []struct {
 }{
 	{ExitPass, "passed: every threshold and every invariant held"},
 	{ExitUnreachable, "the cluster could not be reached, or records could not be verified"},
-	{ExitInvalid, "the measurement is invalid: a validity check failed, as when loadscript was the bottleneck"},
+	{ExitInvalid, "the measurement is invalid: a validity check failed, or a check had too little to judge"},
 	{ExitInvariant, "an invariant was violated: records lost, duplicated, reordered or corrupted (overrides all other codes)"},
 	{ExitThreshold, "a threshold failed"},
 	{ExitConfig, "bad flags or configuration"},

@@ -15,7 +15,7 @@ const (
 )
 
 // TrendAdvice says what to do about a run that is too short for a trend.
-const TrendAdvice = "lengthen the run, or give the trend optional = True"
+const TrendAdvice = "lengthen the run, or pass optional = True"
 
 // LongEnough reports whether a steady state decides the trend. It has a number of points, lasts for span in all process
 // lifetimes, and for longest in one of them.
@@ -46,7 +46,7 @@ func (s *Scenario) shortTrends() (list []Problem) {
 	for _, t := range s.Trends {
 		if s.Requires(t) && !t.LongEnough(int(steady.Seconds())+1, steady, steady) {
 			list = append(list, Problem{Pos: t.Pos, Warning: true, Message: fmt.Sprintf(
-				"%s needs %s, and the load lasts %s, so the run cannot pass: %s", t.Expr, t.Needs(), FormatDuration(length), TrendAdvice)})
+				"%s of load cannot decide %s, which needs %s: %s", FormatDuration(length), t.Expr, t.Needs(), TrendAdvice)})
 		}
 	}
 	return list

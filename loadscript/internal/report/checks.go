@@ -37,6 +37,12 @@ func (c *Check) fail(code plan.ExitCode, format string, a ...any) {
 	c.Status, c.ExitCode, c.Message = Failed, code, fmt.Sprintf(format, a...)
 }
 
+// invalidate fails a check that had too little to judge.
+func (c *Check) invalidate() {
+	c.Measured = "not checked"
+	c.fail(plan.ExitInvalid, "measurement invalid: %s was not checked: %s", c.Name, c.Detail)
+}
+
 // Checks decides the status of each check. The exit code and every output follow from its rows (R6).
 func (s *Scenario) Checks() []Check {
 	list := s.invariantChecks()
@@ -45,6 +51,8 @@ func (s *Scenario) Checks() []Check {
 		switch {
 		case t.Failed():
 			c.fail(plan.ExitThreshold, "threshold failed: %s: %s", c.Name, t.Shown)
+		case t.Invalid:
+			c.invalidate()
 		case t.Skipped:
 			c.Status = Skipped
 		case t.Warn || t.Weak:
@@ -57,6 +65,8 @@ func (s *Scenario) Checks() []Check {
 		switch {
 		case t.Failed():
 			c.fail(plan.ExitThreshold, "trend failed: %s: %s", t.Expr, t.Shown)
+		case t.Invalid:
+			c.invalidate()
 		case t.Warn || t.Weak:
 			c.Status = Warned
 		}

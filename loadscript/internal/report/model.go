@@ -3,6 +3,7 @@ package report
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"time"
 
 	preflight "github.com/streambus/streambus/bench/support/checks"
@@ -334,6 +335,7 @@ type Threshold struct {
 	Detail  string  `json:"detail,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"` // Value is only a lower bound, which passes no upper limit
 	Skipped bool    `json:"skipped,omitempty"`  // the run could not evaluate it, as Detail explains; Pass is false
+	Invalid bool    `json:"invalid,omitempty"`  // it was skipped, and that makes the run invalid
 	Warn    bool    `json:"warn,omitempty"`     // it was missed, which the run only reports; Pass is false
 
 	// For a threshold with a window: the start of the first window that failed, and the end of the last.
@@ -419,14 +421,15 @@ type Heat struct {
 
 // Trend is the result of evaluating a limit on a slope.
 type Trend struct {
-	Expr   string  `json:"expr"`
-	Slope  float64 `json:"slope"` // in the trend's unit
-	Shown  string  `json:"shown"`
-	Pass   bool    `json:"pass"`
-	Weak   bool    `json:"weak"`             // the run was too short or too noisy to tell the slope from its limit
-	Short  bool    `json:"short,omitempty"`  // it is weak because the run was too short
-	Detail string  `json:"detail,omitempty"` // what the slope was fitted to, or why it is weak
-	Warn   bool    `json:"warn,omitempty"`   // it was missed, which the run only reports; Pass is false
+	Expr    string  `json:"expr"`
+	Slope   float64 `json:"slope"` // in the trend's unit
+	Shown   string  `json:"shown"`
+	Pass    bool    `json:"pass"`
+	Weak    bool    `json:"weak"`              // the run was too short or too noisy to tell the slope from its limit
+	Short   bool    `json:"short,omitempty"`   // it is weak because the run was too short
+	Invalid bool    `json:"invalid,omitempty"` // that makes the run invalid
+	Detail  string  `json:"detail,omitempty"`  // what the slope was fitted to, or why it is weak
+	Warn    bool    `json:"warn,omitempty"`    // it was missed, which the run only reports; Pass is false
 }
 
 // Failed reports whether the trend fails the run. A weak one does not prove that the limit was exceeded.
@@ -473,6 +476,19 @@ type Validity struct {
 	Findings []Finding `json:"findings"`
 	// the limit that the generator reached, if any; max_in_flight is one that leaves the measurement valid
 	GeneratorLimit string `json:"generator_limit,omitempty"`
+}
+
+// GeneratorFailed reports whether a check of the generator's own speed invalidated the measurement.
+func (v Validity) GeneratorFailed() bool {
+	return slices.ContainsFunc(v.Findings, func(f Finding) bool { return f.Generator && !f.Pass })
+}
+
+// Consequence says what an invalid measurement means for the reader of its numbers.
+func (v Validity) Consequence() string {
+	if v.GeneratorFailed() {
+		return "the numbers do not reflect the planned load"
+	}
+	return "the run did not test all that its script asks"
 }
 
 // Finding is the result of one validity check.

@@ -94,10 +94,10 @@ func TestACheckThatSawNothingDoesNotPass(t *testing.T) {
 		outputTest
 		says string
 	}{
-		"no errors":         {during("bills()", "errors.rate < 1%", "idle"), "0, because no record was due"},
-		"no outage":         {during("bills()", "produce.unavailable < 1s", "idle"), "0, because no record was due"},
-		"none missing":      {during("bills()", "reply.missing_rate < 1%", "idle"), "0, because no request expected a reply"},
-		"none wrong":        {during("bills()", "reply.wrong <= 0", "idle"), "0, because no reply came"},
+		"no errors":         {during("bills()", "errors.rate < 1%", "idle"), "no record was due; change the load"},
+		"no outage":         {during("bills()", "produce.unavailable < 1s", "idle"), "no record was due; change the load"},
+		"none missing":      {during("bills()", "reply.missing_rate < 1%", "idle"), "no request expected a reply; change the load"},
+		"none wrong":        {during("bills()", "reply.wrong <= 0", "idle"), "no reply came; change the load"},
 		"no rebalance":      {during(`bills(), consume("orders", group = "g")`, "rebalance.duration < 1s", "busy"), "there was no rebalance"},
 		"errors under load": {during("bills()", "errors.rate < 1%", "busy"), ""},
 		"wrong under load":  {during("bills()", "reply.wrong <= 0", "busy"), ""},
@@ -129,7 +129,16 @@ func TestATrendThatWasNotJudgedDoesNotPass(t *testing.T) {
 			if notes := p.Notes(); (len(notes) == 1) != (c.code == plan.ExitInvalid) {
 				t.Errorf("the plan has the notes %v", notes)
 			}
-			bubble(t, func(t *testing.T) { expectVerdict(t, Run(t.Context(), p, options(fake(t), Options{})), c.code, c.says) })
+			bubble(t, func(t *testing.T) {
+				res := Run(t.Context(), p, options(fake(t), Options{}))
+				expectVerdict(t, res, c.code, c.says)
+				if v := res.Verdict; len(v.Reasons)+len(v.Warnings) > 1 {
+					t.Errorf("the verdict names the trend twice: %q, %q", v.Reasons, v.Warnings)
+				}
+				if v := res.Scenarios[0].Validity; !v.Valid && strings.Contains(v.Consequence(), "planned load") {
+					t.Errorf("the load was as planned, but the verdict says that %s", v.Consequence())
+				}
+			})
 		})
 	}
 }
@@ -201,7 +210,7 @@ func TestAPathThatNoRecordHasDoesNotPass(t *testing.T) {
 
 func TestCatchingUpNeedsABacklog(t *testing.T) {
 	t.Parallel()
-	for start, says := range map[string]string{"1s": "0, because there was no backlog", "3s": ""} {
+	for start, says := range map[string]string{"1s": "there was no backlog; change the load", "3s": ""} {
 		// A lifecycle sends no probes, which would be a backlog.
 		p := scripted(t, fmt.Sprintf(`lifecycle(step("a", "t", value = "a"), key = gen.entity(gen.uuid())), consume("t", start_after = %q), `+
 			`stages = [hold("2s", 0), hold("2s", 20)], thresholds = ["consume.catch_up < 1m"]`, start), plan.Defaults{})

@@ -242,7 +242,7 @@ func buildTrend(c *call) (any, error) {
 		c.problems = append(c.problems, problem{param: "slope", index: i, elem: -1, off: err.Off, width: err.Width,
 			text: arg[string](c, "slope"), msg: err.Msg, suggest: err.Suggest, example: err.Example})
 	}
-	t.Pos, t.Optional = c.pos, arg[bool](c, "optional")
+	t.Pos, t.Optional = c.outsideStd(), arg[bool](c, "optional")
 	return t, nil
 }
 

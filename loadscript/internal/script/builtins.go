@@ -248,7 +248,7 @@ var checkTables = []*Builtin{
 	{
 		Name: "trend", Since: since, Max: 1, Returns: "a threshold on a slope, for scenario(thresholds = …)", build: buildTrend,
 		Doc: "Limits a metric's slope, to detect leaks and gradual degradation. The slope is a least-squares fit to the second half of each " +
-			"process lifetime, so neither start-up nor restarts affect it. A run shorter than the slope's unit of time is invalid, " +
+			"process lifetime, so neither start-up nor restarts affect it. A run shorter than the slope's unit of time, or than 40 s, is invalid, " +
 			"or fails if the metric grows by more than start-up explains.",
 		Example: `trend("broker.memory.rss", slope = "< 1MiB/h")`,
 		Params: []Param{

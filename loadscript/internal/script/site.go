@@ -1,6 +1,8 @@
 package script
 
 import (
+	"strings"
+
 	"go.starlark.net/starlark"
 	"go.starlark.net/syntax"
 
@@ -36,6 +38,17 @@ func (s *sources) site(thread *starlark.Thread) site {
 		found.via = append(found.via, plan.Pos{File: src.name, Line: int(p.Line), Column: int(p.Col)})
 	}
 	return found
+}
+
+// outsideStd returns the innermost position that is not in the standard library, which the user cannot change.
+func (s site) outsideStd() plan.Pos {
+	pos := s.pos
+	for _, caller := range s.via {
+		if strings.HasPrefix(pos.File, stdPrefix) {
+			pos = caller
+		}
+	}
+	return pos
 }
 
 // callee is the span of the function's name.
