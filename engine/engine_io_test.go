@@ -187,6 +187,9 @@ func TestDeletionIsPacedUnlessSpaceIsShort(t *testing.T) {
 			p := newPacedLog(t, mem, LogOptions{})
 			p.fill(3e6, 0)
 			must(t, p.e.checkpoints.await()) // or a drop discards the batches that are not in the segment yet
+			// The write-back goroutine may still hold the segment. Its last reader shrinks it only if the file system
+			// counts links, which Mem does not; TestDropFreesAReadersSegmentInSteps covers that.
+			synctest.Wait()
 			p.take("truncate")
 			if c.drop {
 				must(t, p.e.Drop("t-0"))
