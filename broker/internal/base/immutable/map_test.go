@@ -25,10 +25,10 @@ func TestMapMatchesModel(t *testing.T) {
 		for i := range rapid.IntRange(1, 150).Draw(t, "steps") {
 			m, model, key := versions[i], maps.Clone(models[i]), rapid.IntRange(0, 63).Draw(t, "key")
 			if value := rapid.IntRange(0, 2).Draw(t, "value"); value == 0 {
-				m = m.without(hash(key), key)
+				m.t = m.t.without(hash(key), key)
 				delete(model, key)
 			} else {
-				m, model[key] = m.with(hash(key), key, value), value
+				m.t, model[key] = m.t.with(hash(key), key, value), value
 			}
 			versions, models = append(versions, m), append(models, model)
 		}
@@ -39,7 +39,7 @@ func TestMapMatchesModel(t *testing.T) {
 			}
 			var changed []int
 			for key := range 64 {
-				if found := m.root.leaf(hash(key)).find(key) != nil; found != (models[i][key] != 0) {
+				if found := m.t.root.leaf(hash(key)).find(key) != nil; found != (models[i][key] != 0) {
 					t.Fatalf("version %d: key %d found: %v", i, key, found)
 				}
 				if models[i][key] != models[last][key] {
