@@ -68,7 +68,7 @@ var logDefs = []Def{
 		Importance: High, NoEffect: deleteDelay,
 		Doc: "The delay before the files of a deleted segment are removed. Default for file.delete.delay.ms of topics."},
 	{Name: "min.insync.replicas", Kind: Int, Default: "1", Lo: 1, Hi: maxInt32, Dynamic: true, Importance: High,
-		Doc: "The minimum ISR size for a write with acks=all, capped at the topic's replication factor. If it is not set, __consumer_offsets uses 2."},
+		Doc: "The minimum ISR size for a write with acks=all, capped at the topic's replication factor. If it is not set, topics with three or more replicas and __consumer_offsets use 2."},
 }
 
 // isUnit reports whether a key is an alternative name or unit of another setting.

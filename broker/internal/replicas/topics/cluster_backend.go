@@ -49,7 +49,7 @@ func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
 
 // place assigns replicas to new partitions of a topic.
 func (b *clusterBackend) place(i *meta.Image, of *meta.Topic, partitions, factor int) ([]meta.Placement, error) {
-	policy := decisions.Policy{MinISR: func(t *meta.Topic) int { return MinISR(b.live.View(), t) }}
+	policy := decisions.Policy{MinISR: func(t *meta.Topic) int { return minISRWith(b.live.View(), t, factor) }}
 	if b.reported != nil {
 		policy.Reported = b.reported()
 	}

@@ -132,7 +132,9 @@ func (c *Configs) findTopic(name string) (*target, error) {
 		set: func(ctx context.Context, next map[string]string) error {
 			return c.changeTopic(ctx, t, latest.Settings, next)
 		},
-		describe: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },
+		describe: func(names []string) []config.Entry {
+			return describeSettings(v, t.Topic, factorForMinISR(t.Topic), names)
+		},
 	}, nil
 }
 
@@ -241,9 +243,26 @@ func (c *Configs) Describe(r Resource, names []string) ([]config.Entry, error) {
 	return t.describe(names), nil
 }
 
-// Effective returns the settings that a topic would have.
-func (c *Configs) Effective(s Spec) []config.Entry {
-	return describeSettings(c.live.View(), &meta.Topic{Name: s.Name, Settings: meta.StoredSettings(s.Settings)}, nil)
+// Effective returns the settings that a topic with that replication factor would have.
+func (c *Configs) Effective(s Spec, factor int) []config.Entry {
+	return describeSettings(c.live.View(), &meta.Topic{Name: s.Name, Settings: meta.StoredSettings(s.Settings)}, factor, nil)
+}
+
+// describeSettings lists a topic's settings as they are in effect. A defaultMinISR is shown as a default, so that tools
+// do not take it for an override.
+func describeSettings(v *config.View, t *meta.Topic, factor int, names []string) []config.Entry {
+	settings := withDefaults(v, t, factor)
+	entries := showDefaults(v.DescribeTopic(settings, names), t.Settings, names)
+	entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
+		return (e.Name == takeoversKey && t.Name != SchemasTopic) || (e.Name == cutoversKey && !v.Topic(t.Settings, mirrorKey).On)
+	})
+	for i, e := range entries {
+		if e.Name == minISRKey && len(settings) > len(t.Settings) {
+			entries[i].Origin = config.FromDefault
+			entries[i].Synonyms = []config.Synonym{{Name: e.Name, Value: e.Value, Origin: config.FromDefault}}
+		}
+	}
+	return entries
 }
 
 // Alter replaces all overrides of a resource with next, in which a nil value is an error. The change is in effect when

@@ -30,7 +30,8 @@ func alteredSettings(v *config.View, t *meta.Topic, changes []config.Change, rep
 	if replace {
 		maps.DeleteFunc(base, func(key, _ string) bool { _, ok := overrides[key]; return ok })
 	}
-	next, err := config.Apply(declarable, base, func(name string) config.Value { return v.Topic(withDefaults(v, t), name) }, changes)
+	inEffect := withDefaults(v, t, factorForMinISR(t))
+	next, err := config.Apply(declarable, base, func(name string) config.Value { return v.Topic(inEffect, name) }, changes)
 	if err != nil {
 		return nil, err
 	}

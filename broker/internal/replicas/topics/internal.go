@@ -2,8 +2,6 @@ package topics
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
@@ -26,45 +24,6 @@ func InternalReplicationFactor(v *config.View, t *meta.Topic) int {
 		return v.Int(internalTopics[OffsetsTopic].replicas)
 	}
 	return 0
-}
-
-const minISRKey = "min.insync.replicas"
-
-// withDefaults returns a topic's settings. For an internal topic without its own min.insync.replicas, it adds the default
-// where that is not the broker's min.insync.replicas.
-func withDefaults(v *config.View, t *meta.Topic) map[string]string {
-	var minISR string
-	switch _, own := t.Settings[minISRKey]; {
-	case own:
-		return t.Settings
-	case t.Name == TransactionsTopic:
-		minISR = v.Value("transaction.state.log.min.isr").Raw
-	case (t.Name == OffsetsTopic || Managed(v, t)) && v.Value(minISRKey).Source == config.Default:
-		// Unless the operator chooses otherwise, committed offsets and schemas survive the loss of a disk.
-		minISR = "2"
-	default:
-		return t.Settings
-	}
-	settings := map[string]string{minISRKey: minISR}
-	maps.Copy(settings, t.Settings)
-	return settings
-}
-
-// describeSettings lists a topic's settings as they are in effect. The default of an internal topic is shown as a
-// default, so that tools do not take it for an override.
-func describeSettings(v *config.View, t *meta.Topic, names []string) []config.Entry {
-	settings := withDefaults(v, t)
-	entries := showDefaults(v.DescribeTopic(settings, names), t.Settings, names)
-	entries = slices.DeleteFunc(entries, func(e config.Entry) bool {
-		return (e.Name == takeoversKey && t.Name != SchemasTopic) || (e.Name == cutoversKey && !v.Topic(t.Settings, mirrorKey).On)
-	})
-	for i, e := range entries {
-		if e.Name == minISRKey && len(settings) > len(t.Settings) {
-			entries[i].Origin = config.FromDefault
-			entries[i].Synonyms = []config.Synonym{{Name: e.Name, Value: e.Value, Origin: config.FromDefault}}
-		}
-	}
-	return entries
 }
 
 // fixedForInternal are the topic settings that internal topics do not follow, with the reason.

@@ -27,7 +27,8 @@ func (p *pendingTopic) affectedSince(before *meta.Image, v *config.View) []int {
 		before = nil
 	}
 	all := slices.Collect(p.ChangedPartitions(before))
-	if p.applyAll || !p.settingsChanged() {
+	// A reassignment of the first partition can change the min ISR of all.
+	if p.applyAll || (!p.settingsChanged() && MinISR(v, p.old.Topic) == MinISR(v, p.Topic)) {
 		return all
 	}
 	for n, s := range p.slots {

@@ -65,22 +65,9 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	return o
 }
 
-// MinISR returns a topic's min.insync.replicas, not yet capped at its replication factor.
-func MinISR(v *config.View, t *meta.Topic) int {
-	return int(v.Topic(withDefaults(v, t), minISRKey).Num)
-}
-
 // TargetFactor returns the replication factor to which the controller raises a topic as brokers join, or 0.
 func TargetFactor(v *config.View, t *meta.Topic) int {
 	return max(InternalReplicationFactor(v, t), decisions.RestoredFactor(t))
-}
-
-// effectiveMinISR returns the ISR size at which a partition of t commits. Until a restored cluster has its brokers back,
-// the replicas that the partition has yet to regain count as out of sync.
-func effectiveMinISR(v *config.View, t *meta.Topic, at meta.Replicas) int {
-	minISR := MinISR(v, t)
-	restored := min(minISR, TargetFactor(v, t), v.Int(decisions.RestoredBrokersKey))
-	return max(decisions.EffectiveMinISR(at, minISR), restored)
 }
 
 // minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand

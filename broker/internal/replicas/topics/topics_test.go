@@ -283,7 +283,7 @@ func TestNamesAndSettings(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
-	e := r.Configs.Effective(Spec{Settings: map[string]string{"segment.bytes": "65536"}})
+	e := r.Configs.Effective(Spec{Settings: map[string]string{"segment.bytes": "65536"}}, 1)
 	i := slices.IndexFunc(e, func(s config.Entry) bool { return s.Name == "segment.bytes" })
 	j := slices.IndexFunc(e, func(s config.Entry) bool { return s.Name == "max.message.bytes" })
 	if *e[i].Value != "65536" || e[i].Origin != config.FromTopic || *e[j].Value != "65536" || e[j].Origin != config.FromStatic {

@@ -128,7 +128,7 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 		return nil
 	}
 	out.NumPartitions, out.ReplicationFactor = int32(spec.Partitions), int16(factor)
-	for _, e := range r.s.Topics.Configs.Effective(spec) {
+	for _, e := range r.s.Topics.Configs.Effective(spec, factor) {
 		out.Configs = append(out.Configs, wire.CreateTopicsResponseConfig{Name: e.Name, Value: e.Value,
 			ReadOnly: e.ReadOnly, ConfigSource: int8(e.Origin), IsSensitive: e.Sensitive})
 	}
