@@ -161,6 +161,9 @@ func (c *Cluster) Open(ctx context.Context) error {
 	if err := c.Lifecycle.CheckReleases(ctx); err != nil {
 		return err
 	}
+	if err := c.Lifecycle.AwaitBootstrapServers(ctx); err != nil {
+		return err
+	}
 	c.Lifecycle.CheckClock(ctx)
 	return c.Lifecycle.AwaitClaims(ctx)
 }

@@ -1,19 +1,25 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // All brokers stop, and the last to stop stays down. With the dynamic min.insync.replicas=2, the other two have every
@@ -153,4 +159,69 @@ func TestDefaultReplicationFactor(t *testing.T) {
 	expect("two-usable-brokers", 2)
 	set("", setting, "1")
 	expect("chosen", 1)
+}
+
+// Applications often start together with a new cluster, and create their topics at the first broker that answers.
+func TestFirstTopicOfANewClusterHasThreeReplicas(t *testing.T) {
+	t.Parallel()
+	const setting = "default.replication.factor"
+	c := harness.NewCluster(t, harness.MemDir, setting+"="+config.Find(setting).Default)
+	var joining atomic.Bool
+	joining.Store(true)
+	c.Disks[2] = disk.Inject(harness.DiskOf(c.Dirs[2]), func(op disk.Op, _ string) error {
+		if op == "sync" && joining.Load() {
+			time.Sleep(20 * time.Millisecond) // The third broker registers last.
+		}
+		return nil
+	})
+	var others sync.WaitGroup
+	others.Go(func() { c.Start(1, 2) })
+	defer others.Wait()
+	c.Start(0)
+	joining.Store(false)
+	r, err := c.Brokers[0].Admin().CreateTopic(harness.Context(t), 1, -1, nil, "orders")
+	if err != nil || r.ReplicationFactor != 3 {
+		t.Errorf("the topic has %d replicas; %v", r.ReplicationFactor, err)
+	}
+}
+
+// Unless the operator or the topic chooses otherwise, a topic with three replicas acknowledges no record that is on one disk only.
+func TestDefaultMinISR(t *testing.T) {
+	t.Parallel()
+	const setting = "min.insync.replicas"
+	c := harness.NewCluster(t, harness.MemDir)
+	for i := range c.Settings {
+		c.Settings[i] = slices.DeleteFunc(c.Settings[i], func(s string) bool { return strings.HasPrefix(s, setting+"=") })
+	}
+	c.StartAll().Add(harness.MemDir(t)) // It has the harness's value, but never leads.
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(), kgo.RecordRetries(0))
+	ctx, adm := harness.Context(t), kadm.NewClient(cl)
+	replicasOn(t, harness.Connect(t, c.Brokers[0].Endpoint), 4)
+	for factor, want := range map[int16]string{2: "1", 3: "2"} {
+		r, err := adm.CreateTopic(ctx, 1, factor, nil, fmt.Sprint("factor-", factor))
+		if got := r.Configs[setting]; err != nil || got.MaybeValue() != want {
+			t.Fatalf("a new topic with %d replicas has %s=%s, want %s; %v", factor, setting, got.MaybeValue(), want, err)
+		}
+	}
+
+	// The second partition loses one of its two replicas. The first decides the topic's replication factor.
+	req, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "orders", -1, -1
+	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}, {Partition: 1, Replicas: []int32{1, 4}}}
+	req.Topics = append(req.Topics, topic)
+	if resp, err := req.RequestWith(ctx, cl); err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	c.Brokers[3].Stop()
+	await := func(what string, want error) {
+		t.Helper()
+		testenv.Eventually(t, what, func() bool {
+			return errors.Is(cl.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: 1}).FirstErr(), want)
+		})
+	}
+	await("a topic with two replicas accepts writes with one", nil)
+	harness.Reassign(t, adm, "orders", 1, 2, 3)
+	await("a topic with three replicas refuses them", kerr.NotEnoughReplicas)
+	harness.Reassign(t, adm, "orders", 1, 2)
+	await("the topic accepts them again", nil)
 }

@@ -97,7 +97,33 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 				"controller.quorum.bootstrap.servers must be the same on all", g.Node)
 		}
 	}
+	for _, g := range greetings {
+		l.met = append(l.met, g.Node)
+	}
 	return true, false, ""
+}
+
+// AwaitBootstrapServers waits until the brokers with which this one has just bootstrapped the cluster have registered.
+// A topic that it created earlier would get fewer replicas by default, and keep them. Errors: the context's.
+func (l *Lifecycle) AwaitBootstrapServers(ctx context.Context) error {
+	const warnAfter = 2 * time.Second
+	warning := time.AfterFunc(warnAfter, func() {
+		l.o.Logger.Warn("waiting for all bootstrap servers to join the new cluster; to continue without one, restart this broker",
+			"missing", l.unregistered())
+	})
+	defer warning.Stop()
+	for delay := 2 * time.Millisecond; len(l.unregistered()) > 0; delay = backoff.Next(delay, 0, bootstrapBackoff) {
+		if sleep.For(ctx, delay) != nil {
+			return fmt.Errorf("wait for brokers %v to join the new cluster: %w", l.unregistered(), context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// unregistered returns those of l.met that have not registered.
+func (l *Lifecycle) unregistered() []int32 {
+	registered := l.o.Store.Image().Registered
+	return slices.DeleteFunc(slices.Clone(l.met), func(node int32) bool { return registered[node] != nil })
 }
 
 // reasonToListen says why a broker that knows no other must not bootstrap a cluster yet, or returns "".

@@ -89,6 +89,7 @@ type Lifecycle struct {
 
 	started time.Time // since when it has been taking calls
 	callers callers
+	met     []int32 // the brokers with which this process has bootstrapped the cluster; only ShouldBootstrap writes it
 
 	registered  atomic.Bool
 	ready       atomic.Bool // it asks to be unfenced
