@@ -224,8 +224,9 @@ func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan
 		return err
 	}
 	if kept == 0 {
-		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Skipped())
+		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Omitted())
 	}
+	flow.Replay.OmitCopies = audit.HasCopies()
 	s.ShortenReplay(flow, kept)
 	if !source.Selection.Metadata.Registry && !c.trustIDs {
 		flow.Replay.SchemaDependent = masker.SchemaDependent()

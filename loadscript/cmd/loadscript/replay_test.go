@@ -222,6 +222,29 @@ func TestAFrequentCopyIsPassedOnOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestARareCopyIsNeitherWrittenNorSent(t *testing.T) {
+	t.Parallel()
+	records := []*kgo.Record{kgo.StringRecord(`{"name":"Ada Lovelace","note":"call Ada Lovelace"}`)}
+	for n := range 20 {
+		records = append(records, kgo.StringRecord(fmt.Sprintf(`{"name":"Customer %d","note":"paid"}`, n)))
+	}
+	c, d := newTopicCluster(t, records...), replayDir{t, t.TempDir()}
+	const warning = `records of topic t are omitted, because they have a copy of "value.name" in value.note .1 record`
+	replay := func(script, output string) {
+		t.Helper()
+		staging := stagingCluster(t, 1)
+		staging.expect(d.run(script), plan.ExitPass, output)
+		got := staging.records()
+		if len(got) != 20 || slices.ContainsFunc(got, func(r *kgo.Record) bool { return bytes.Contains(r.Value, []byte("Ada")) }) {
+			t.Errorf("%s sent %d records, the first with %s", script, len(got), got[0].Value)
+		}
+	}
+	c.expect(d.capture()+" --mask value.name", plan.ExitPass, warning)
+	replay(`replay("c", speed = "max")`, "")
+	c.expect(d.capture(), plan.ExitPass, "")
+	replay(`replay("c", speed = "max", mask = ["value.name"])`, warning)
+}
+
 func TestFieldsEditsWhatItCanAndWarnsOfTheRest(t *testing.T) {
 	t.Parallel()
 	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}

@@ -60,6 +60,8 @@ type Replay struct {
 	SkipUnmaskable bool   `json:"skip_unmaskable,omitempty"`
 	// AllowCopies holds the paths whose originals may remain elsewhere in their records.
 	AllowCopies []string `json:"allow_copies,omitempty"`
+	// OmitCopies says that the capture has records with a copy of a masked value, which the replay must find and omit.
+	OmitCopies bool `json:"omit_copies,omitempty"`
 	// SchemaIDs holds the replacements of the keys' and the values' schema IDs.
 	SchemaIDs [2]map[string][]byte `json:"-"`
 	// SchemaDependent is a path whose originals could be sent if the capture, which has no schemas, is from a cluster with

@@ -105,6 +105,7 @@ func (r *recorder) rehearse(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
 	r.result.Notes, r.result.Warnings = findings.Notes, findings.Warnings
+	r.content.audit.OmitCopies = trial.content.audit.HasCopies()
 	return nil
 }
 

@@ -99,10 +99,10 @@ func Record(ctx context.Context, out io.Writer, opts Options) (Result, error) {
 	if err := r.findSpans(ctx, source.Partitions); err != nil {
 		return Result{}, fmt.Errorf("%w: listing offsets: %w", kclient.ErrUnreachable, err)
 	}
+	r.content = newContent(ctx, opts)
 	if err := r.rehearse(ctx); err != nil {
 		return Result{}, err
 	}
-	r.content = newContent(ctx, opts)
 	if r.writer, err = capture.NewWriter(out, source); err != nil {
 		return Result{}, err
 	}

@@ -23,7 +23,7 @@ func (s *scope) openCapture(flow *plan.Produce) error {
 	if err != nil {
 		return err
 	}
-	masks, audit := flow.Masks(), mask.Audit{Skip: replay.SkipUnmaskable}
+	masks, audit := flow.Masks(), mask.Audit{Skip: replay.SkipUnmaskable, OmitCopies: replay.OmitCopies}
 	translator := capture.Translator{IDs: replay.SchemaIDs}
 	s.schemas = resolver(schemas, translator)
 	s.capture, err = datafile.Captured(source, func(r *capture.Record) (bool, error) {

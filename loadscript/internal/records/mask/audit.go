@@ -16,14 +16,16 @@ import (
 
 // Audit judges one pass over the topics of a capture, whose maskers have the same rules.
 type Audit struct {
-	// Skip omits the records that cannot be masked, or that have a copy. Otherwise the first that cannot ends the pass.
+	// Skip omits the records that cannot be masked. Otherwise the first ends the pass.
 	Skip bool
 	// Survey collects the evidence that Judge needs. A later pass over the same records can save that time.
-	Survey  bool
-	Maskers []*Masker
+	Survey bool
+	// OmitCopies makes such a later pass omit the records with a copy, as the survey did. Set it to the survey's HasCopies.
+	OmitCopies bool
+	Maskers    []*Masker
 
-	skipped   int
-	firstSkip error
+	skipped              int
+	firstSkip, firstCopy error
 
 	// These maps find originals in other records and topics by their hashes: the former name in a change event, or a key
 	// that refers to a customer.
@@ -56,14 +58,15 @@ func (a *Audit) Apply(m *Masker, r *capture.Record) (keep bool, err error) {
 	if len(m.rules) == 0 {
 		return true, nil
 	}
-	m.strict, m.search = a.Skip, a.Skip || a.Survey
+	m.strict, m.search = a.Skip, a.Skip || a.Survey || a.OmitCopies
 	err = m.apply(r)
 	switch {
 	case err == nil:
 		if a.Survey {
 			a.survey(m)
 		}
-		return true, nil
+		a.firstCopy = cmp.Or(a.firstCopy, m.copied)
+		return m.copied == nil, nil
 	case !a.Skip:
 		return false, fmt.Errorf("%w; --skip-unmaskable omits such records", err)
 	}
@@ -124,7 +127,7 @@ func (a *Audit) noteLeak(at topicPlace, rule *activeRule) {
 type Findings struct {
 	// Notes count the omitted records, and list the paths that stay unmasked.
 	Notes []string
-	// Warnings count the records that lack a field or keep a copy.
+	// Warnings count the records that lack a field or have a copy.
 	Warnings []string
 }
 
@@ -153,7 +156,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 		}
 	}
 	if a.skipped > 0 {
-		f.Notes = append(f.Notes, a.Skipped())
+		f.Notes = append(f.Notes, a.Omitted())
 	}
 	for _, m := range a.Maskers {
 		if m.unedited > 0 {
@@ -173,8 +176,14 @@ func (a *Audit) Judge() (f Findings, err error) {
 	return f, a.leak
 }
 
-// Skipped describes the records that were omitted.
-func (a *Audit) Skipped() string {
+// HasCopies reports whether the pass has omitted a record because of a copy, without Skip.
+func (a *Audit) HasCopies() bool { return a.firstCopy != nil }
+
+// Omitted says why the pass has omitted records. It must have done so.
+func (a *Audit) Omitted() string {
+	if !a.Skip {
+		return a.firstCopy.Error()
+	}
 	return fmt.Sprintf("--skip-unmaskable omits %s; %v", text.Plural(a.skipped, "record"), a.firstSkip)
 }
 
@@ -192,7 +201,7 @@ func (a *Audit) absences(i int) (warnings []string) {
 
 // judgeCopies describes the originals that remain in a topic.
 func (a *Audit) judgeCopies(m *Masker) (refusals, warnings []string) {
-	var rare []string
+	var omitted, kept []string
 	for _, at := range m.places {
 		for i := range m.rules {
 			rule := &m.rules[i]
@@ -204,13 +213,19 @@ func (a *Audit) judgeCopies(m *Masker) (refusals, warnings []string) {
 				warnings = append(warnings, finding+"fields does not hide them, so use mask if they are personal")
 			case extent != "":
 				refusals = append(refusals, finding+remedy(at, rule))
-			case c.addresses.n > 0 || (c.telling.n > 0 && !rule.Edit):
-				rare = append(rare, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.all.n), "record")))
+			case c.telling.n > 0 && !rule.Edit:
+				omitted = append(omitted, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.telling.n), "record")))
+			case c.addresses.n > 0:
+				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.all.n), "record")))
 			}
 		}
 	}
-	if len(rare) > 0 {
-		warnings = append(warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(rare, ", ")))
+	if len(omitted) > 0 {
+		warnings = append(warnings, fmt.Sprintf("records of topic %s are omitted, because they have a copy of %s: "+
+			"to keep them, mask that field too, or accept coincidences with --allow-copies PATH", m.opts.Topic, strings.Join(omitted, ", ")))
+	}
+	if len(kept) > 0 {
+		warnings = append(warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
 	return refusals, warnings
 }

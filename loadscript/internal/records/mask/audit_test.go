@@ -53,8 +53,8 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 			`"value.a" is missing in 2 of 102 records.*: key, value.b, value.who$`, `missing in 2 of 102 records[^]]*\]; $`},
 		"optional": {"value.a?", append(numbered(0, 2, `{}`), people...), `^warnings \[\]`, ""},
 		"one coincidence": {"", append(numbered(0, 1, `{"a":"Washington","b":"Washington"}`), people...),
-			`coincidences: "value.a" in value.b .1 record`, `^warnings \[\]`},
-		"a placeholder": {"", append(numbered(0, 30, `{"a":"none","b":"none"}`), people...), `coincidences: .* .30 records`, `^warnings \[\]`},
+			`omitted, .* "value.a" in value.b .1 record`, `^warnings \[\]`},
+		"a placeholder": {"", append(numbered(0, 30, `{"a":"none","b":"none"}`), people...), `omitted, .* .30 records`, `^warnings \[\]`},
 		"a frequent copy": {"", append(numbered(0, 20, `{"a":"Real#","b":"Dr. Real#"}`), people...),
 			`^refused: value.b of topic t .* "value.a" in 20 of 120 records`, `^warnings .value.b .* in 20 of 120`},
 		"of a rare field": {"", append(numbered(0, 5, `{"a":"Real#"}|Real#`), numbered(0, 100, `{"a":null}|k`)...),
@@ -93,6 +93,30 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 				t.Errorf("%s, with copies allowed: got %s", name, allowed)
 			}
 		}
+	}
+}
+
+// Every pass omits the same records, because a replay's length comes from the survey.
+func TestARecordWithARareCopyIsOmitted(t *testing.T) {
+	records := append([]string{`{"a":"Real","b":"Dr. Real"}`, `{"a":4711,"b":4711}`}, numbered(0, 100, `{"a":"Real#","b":"x"}`)...)
+	pass := func(a *Audit) (omitted []int) {
+		a.Maskers = []*Masker{masker(t, "value.a")}
+		for n, text := range records {
+			keep, err := a.Apply(a.Maskers[0], &capture.Record{Value: []byte(text)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !keep {
+				omitted = append(omitted, n)
+			}
+		}
+		return omitted
+	}
+	survey := &Audit{Survey: true}
+	first := pass(survey)
+	_, err := survey.Judge()
+	if later := pass(&Audit{OmitCopies: survey.HasCopies()}); err != nil || !slices.Equal(first, []int{0}) || !slices.Equal(later, first) {
+		t.Errorf("the survey omits the records %v, and a later pass %v; %v", first, later, err)
 	}
 }
 

@@ -69,7 +69,8 @@ func (c *copies) isFrequent(records int64) bool {
 	return (len(c.distinct) == minDistinct && 10*c.all.n >= records) || (c.telling.n > 1 && 10*c.telling.n >= 9*records)
 }
 
-// findCopies searches the unmasked fields of a record with the given size for its originals.
+// findCopies searches the unmasked fields of a record with the given size for its originals. It sets
+// m.copied if the record must not be passed on, and fails if that copy also ends the pass.
 func (m *Masker) findCopies(size int64) error {
 	if int64(len(m.originals))*size > maxSearch {
 		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
@@ -87,8 +88,11 @@ func (m *Masker) findCopies(size int64) error {
 			if !hasCopy(f.text, o.text) && !hasCopy(plain, o.text) && !(o.address && hasCopy(lower, o.text)) {
 				continue
 			}
-			if !o.rule.Edit && (o.address || (m.strict && !o.isShortNumber())) {
-				return fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(f.at, o.rule))
+			if !o.rule.Edit && !o.isShortNumber() && (m.copied == nil || o.address) {
+				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(f.at, o.rule))
+				if o.address || m.strict {
+					return m.copied
+				}
 			}
 			m.count(f.at, &o)
 		}

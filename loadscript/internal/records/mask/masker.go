@@ -40,6 +40,8 @@ type Masker struct {
 	record    int64
 	originals []original
 	left      []field
+	// copied describes a copy of hidden data in the current record, or is nil.
+	copied error
 
 	// places holds the roots of the key, the value and the headers, and then their descendants as they appear.
 	places []*place
@@ -101,7 +103,7 @@ func New(o Options) *Masker {
 
 // apply masks a record, which is then valid until the next call. After an error, the record has no content.
 func (m *Masker) apply(r *capture.Record) error {
-	m.record, m.originals, m.left = m.record+1, m.originals[:0], m.left[:0]
+	m.record, m.originals, m.left, m.copied = m.record+1, m.originals[:0], m.left[:0], nil
 	if err := m.mask(r); err != nil {
 		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
 		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
