@@ -118,7 +118,7 @@ func replyCards(s *report.Scenario) (list []card) {
 	}
 	r, warmup := s.Replies.AfterWarmup(), s.Replies.Warmup
 	wrong := card{"Wrong replies", "not checked", "replies(…) has no expect", "weak"}
-	if s.ChecksReplies() || s.Config.ForbidsAllReplies() {
+	if s.ChecksReplies() {
 		wrong = card{"Wrong replies", humanize.Count(r.Wrong),
 			withWarmup("of "+humanize.Count(max(r.Received, r.Answered))+" replies", warmup.Wrong), classOf(s, "reply.wrong", "")}
 	}

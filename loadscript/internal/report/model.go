@@ -488,7 +488,10 @@ func (v Validity) Consequence() string {
 	if v.GeneratorFailed() {
 		return "the numbers do not reflect the planned load"
 	}
-	return "the run did not test all that its script asks"
+	if i := slices.IndexFunc(v.Findings, func(f Finding) bool { return !f.Pass }); i >= 0 {
+		return `the results are incomplete, because the check "` + v.Findings[i].Name + `" failed`
+	}
+	return "the results are incomplete"
 }
 
 // Finding is the result of one validity check.

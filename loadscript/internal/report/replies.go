@@ -54,7 +54,7 @@ func (r ReplySecond) Plus(next ReplySecond) ReplySecond {
 	return ReplySecond{r.Answered + next.Answered, r.Missing + next.Missing, r.Repeated + next.Repeated, r.Wrong + next.Wrong}
 }
 
-// ChecksReplies reports whether the script says what a reply must contain, or a reply was wrong regardless.
+// ChecksReplies reports whether the script says what a reply must contain or forbids all, or a reply was wrong regardless.
 func (s *Scenario) ChecksReplies() bool {
-	return s.Config.ChecksReplies() || (s.Replies != nil && s.Replies.Wrong > 0)
+	return s.Config.ChecksReplies() || s.Config.ForbidsAllReplies() || (s.Replies != nil && s.Replies.Wrong > 0)
 }

@@ -135,7 +135,7 @@ func TestATrendThatWasNotJudgedDoesNotPass(t *testing.T) {
 				if v := res.Verdict; len(v.Reasons)+len(v.Warnings) > 1 {
 					t.Errorf("the verdict names the trend twice: %q, %q", v.Reasons, v.Warnings)
 				}
-				if v := res.Scenarios[0].Validity; !v.Valid && strings.Contains(v.Consequence(), "planned load") {
+				if v := res.Scenarios[0].Validity; !v.Valid && !strings.Contains(v.Consequence(), "incomplete") {
 					t.Errorf("the load was as planned, but the verdict says that %s", v.Consequence())
 				}
 			})
@@ -178,7 +178,13 @@ func TestNoRepliesNeedAWorkingApplication(t *testing.T) {
 		"missing replies": {outputTest{handle: purchase.ignore, checks: none + `, bills(), thresholds = ["reply.repeated <= 0"]`},
 			plan.ExitThreshold, "reply.missing"},
 	} {
-		t.Run(name, func(t *testing.T) { expectVerdict(t, c.test(t, 1), c.code, c.says) })
+		t.Run(name, func(t *testing.T) {
+			res := c.test(t, 1)
+			expectVerdict(t, res, c.code, c.says)
+			if s := res.Scenarios[0]; s.Config.ForbidsAllReplies() && !s.ChecksReplies() {
+				t.Error("every reply would be wrong, but the results say that wrong replies were not checked")
+			}
+		})
 	}
 	for more, warns := range map[string]bool{"": true, `watch("shop"),`: false, `replies("out"),`: false} {
 		p := scripted(t, `produce("t", key = gen.uuid()), replies("dead", count = 0), `+more+` rate = 1, duration = "5s"`, plan.Defaults{})
