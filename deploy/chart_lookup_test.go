@@ -67,7 +67,7 @@ func TestChartKeepsTheNameOfARunningDependency(t *testing.T) {
 		t.Fatal(err)
 	}
 	for serviceName, want := range map[string]string{"shop-brokers": "shop", "shop": "shop-streambus"} {
-		args := append([]string{"template", "shop", parent}, apiServerWith(t, "shop", serviceName)...)
+		args := append([]string{"template", "shop", parent, "--set=streambus.insecure=true"}, apiServerWith(t, "shop", serviceName)...)
 		out, err := output(exec.Command(installed(t, "helm", "helm"), args...))
 		if err != nil {
 			t.Fatal(err)
@@ -77,7 +77,7 @@ func TestChartKeepsTheNameOfARunningDependency(t *testing.T) {
 }
 
 func TestChartRefusesToRestoreOverBrokers(t *testing.T) {
-	_, err := render(t, append(apiServerWith(t, "streambus", "streambus-brokers"),
+	_, err := render(t, append(apiServerWith(t, "streambus", "streambus-brokers"), secrets,
 		`--set=restore.enabled=true,config.remote\.storage\.url=s3://backups`)...)
 	wantIn(t, err, "would remove the running StatefulSet streambus")
 }

@@ -92,7 +92,8 @@ dependencies:
 		"streambus.enabled=true,streambus.monitoring.enabled=true": {"shop-auditlog", "shop-streambus"},
 		"streambus.enabled=false,auditLog.fullnameOverride=events": {"events"},
 	} {
-		out, err := output(exec.Command(helm, "template", "shop", parent, "--kube-version=1.35.0", "--set", set))
+		out, err := output(exec.Command(helm, "template", "shop", parent, "--kube-version=1.35.0", "--set", set,
+			"--set=streambus.insecure=true,auditLog.insecure=true"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -190,7 +191,7 @@ func TestChartWarnsOfAnAdminWhoIsNoSuperUser(t *testing.T) {
 	t.Parallel()
 	for super, want := range map[string]bool{`"Group:ops"`: true, `["Group:ops","User:admin"]`: false, `"Group:ops; User:admin"`: false} {
 		out, err := output(exec.Command(installed(t, "helm", "helm"), "install", "streambus", chart, "--dry-run=client",
-			"--set=users.secretName=users", `--set-json=config={"super.users":`+super+"}"))
+			secrets, `--set-json=config={"super.users":`+super+"}"))
 		if err != nil || strings.Contains(out, "lacks User:admin") != want {
 			t.Errorf("%s: %v; want a warning: %t", super, err, want)
 		}

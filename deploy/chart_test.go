@@ -17,14 +17,19 @@ var rewrite = flag.Bool("rewrite", false, "render kubernetes.yaml from the chart
 
 const chart = "helm/streambus"
 
-const manifestHeader = `# A StreamBus cluster of three brokers on Kubernetes 1.28 or later: the Helm chart with its default values.
-# docs/operations/kubernetes.md explains how to use it. Do not edit it here; change the chart, and run make manifest.
+const manifestHeader = `# A StreamBus cluster of three brokers on Kubernetes 1.28 or later: the Helm chart with TLS, users and its other defaults.
+# Do not edit it here; change the chart, and run make manifest.
+#
+# Create the Secrets streambus-tls and streambus-users as in docs/operations/kubernetes.md, and then run:
 #
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl rollout status statefulset/streambus
 #
-# Applications in the cluster connect to streambus:9092. TLS is off; the NetworkPolicy restricts access.
+# Applications in the namespace connect to streambus:9092 with SASL_SSL.
 `
+
+// secrets are the values that the chart requires.
+const secrets = "--set=tls.secretName=streambus-tls,users.secretName=streambus-users"
 
 // installed returns a program that `.ci/install GROUP` has installed, or else one on the PATH, or skips the test.
 func installed(t *testing.T, group, name string) string {
@@ -57,7 +62,7 @@ func render(t *testing.T, args ...string) (string, error) {
 
 func TestManifestIsTheChartsDefault(t *testing.T) {
 	t.Parallel()
-	want, err := render(t)
+	want, err := render(t, secrets)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,9 +124,25 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"external.enabled=true,external.insecure=true":      "external.domain is required",
 		"external.enabled=true,external.domain=example.com": "needs tls.secretName and users.secretName",
 	} {
-		if _, err := render(t, "--kube-version=1.34.0", "--set", set); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := render(t, "--kube-version=1.34.0", "--set=insecure=true", "--set", set); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want an error with %q", set, err, want)
 		}
+	}
+}
+
+func TestChartIsInsecureOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	const refusal = "set insecure=true"
+	for set, want := range map[string]string{
+		"replicas=3":                              refusal,
+		"tls.secretName=tls":                      refusal,
+		"users.secretName=users":                  refusal,
+		"tls.secretName=tls,users.secretName=all": "SASL_SSL://:9092",
+		"insecure=true":                           "PLAINTEXT://:9092",
+		"external.insecure=true":                  "PLAINTEXT://:9092",
+	} {
+		out, err := render(t, "--set", set)
+		wantIn(t, []any{out, err}, want)
 	}
 }
 
@@ -147,7 +168,7 @@ func TestChartWithValuesFiles(t *testing.T) {
 		if err := os.WriteFile(file, []byte(values), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		out, err := render(t, "--values", file)
+		out, err := render(t, secrets, "--values", file)
 		if err != nil {
 			out = err.Error()
 		}

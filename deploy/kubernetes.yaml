@@ -1,10 +1,12 @@
-# A StreamBus cluster of three brokers on Kubernetes 1.28 or later: the Helm chart with its default values.
-# docs/operations/kubernetes.md explains how to use it. Do not edit it here; change the chart, and run make manifest.
+# A StreamBus cluster of three brokers on Kubernetes 1.28 or later: the Helm chart with TLS, users and its other defaults.
+# Do not edit it here; change the chart, and run make manifest.
+#
+# Create the Secrets streambus-tls and streambus-users as in docs/operations/kubernetes.md, and then run:
 #
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl rollout status statefulset/streambus
 #
-# Applications in the cluster connect to streambus:9092. TLS is off; the NetworkPolicy restricts access.
+# Applications in the namespace connect to streambus:9092 with SASL_SSL.
 ---
 # Source: streambus/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
@@ -121,11 +123,11 @@ spec:
             - name: STREAMBUS_NODE_ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - name: STREAMBUS_LISTENERS
-              value: PLAINTEXT://:9092,BROKERS://:9093
+              value: SASL_SSL://:9092,BROKERS://:9093
             - name: STREAMBUS_ADVERTISED_LISTENERS
-              value: PLAINTEXT://$(POD_NAME).streambus-brokers.$(POD_NAMESPACE).svc:9092,BROKERS://$(POD_NAME).streambus-brokers.$(POD_NAMESPACE).svc:9093
+              value: SASL_SSL://$(POD_NAME).streambus-brokers.$(POD_NAMESPACE).svc:9092,BROKERS://$(POD_NAME).streambus-brokers.$(POD_NAMESPACE).svc:9093
             - name: STREAMBUS_LISTENER_SECURITY_PROTOCOL_MAP
-              value: PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT
+              value: SASL_SSL:SASL_SSL,BROKERS:SSL
             - name: STREAMBUS_INTER_BROKER_LISTENER_NAME
               value: BROKERS
             - name: STREAMBUS_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS # the same for any number of brokers
@@ -137,9 +139,21 @@ spec:
             - name: STREAMBUS_HTTP_LISTENERS
               value: http://:9644
             - name: STREAMBUS_WEB_LISTENERS
-              value: http://:9645
+              value: https://:9645
             - name: STREAMBUS_HTTP_HOSTS # the names of the service
               value: streambus,streambus.$(POD_NAMESPACE),streambus.$(POD_NAMESPACE).svc,streambus.$(POD_NAMESPACE).svc.cluster.local
+            - name: STREAMBUS_TLS_CERT_FILE
+              value: /etc/streambus/tls/tls.crt
+            - name: STREAMBUS_TLS_KEY_FILE
+              value: /etc/streambus/tls/tls.key
+            - name: STREAMBUS_TLS_CA_FILE
+              value: /etc/streambus/tls/ca.crt
+            - name: STREAMBUS_LISTENER_NAME_BROKERS_SSL_CLIENT_AUTH
+              value: required
+            - name: STREAMBUS_BOOTSTRAP_USER_FILE
+              value: /etc/streambus/users/users
+            - name: STREAMBUS_SUPER_USERS
+              value: "User:admin"
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: brokers, containerPort: 9093}
@@ -168,6 +182,13 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/streambus}
+            - {name: tls, mountPath: /etc/streambus/tls, readOnly: true}
+            - {name: users, mountPath: /etc/streambus/users, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: streambus-tls, defaultMode: 288} # 0440
+        - name: users
+          secret: {secretName: streambus-users, defaultMode: 288} # 0440
   volumeClaimTemplates:
     - metadata:
         name: data

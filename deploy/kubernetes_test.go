@@ -41,14 +41,18 @@ type statefulSet struct {
 	}
 }
 
-// readStatefulSet parses the StatefulSet in kubernetes.yaml.
+// readStatefulSet parses the StatefulSet of the chart without TLS, whose certificate would not fit the test's addresses.
 func readStatefulSet(t *testing.T) statefulSet {
 	t.Helper()
-	files := yaml.NewDecoder(strings.NewReader(text(t, "kubernetes.yaml")))
+	manifests, err := render(t, "--set=insecure=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := yaml.NewDecoder(strings.NewReader(manifests))
 	for {
 		var s statefulSet
 		if err := files.Decode(&s); errors.Is(err, io.EOF) {
-			t.Fatal("kubernetes.yaml has no StatefulSet")
+			t.Fatal("the chart has no StatefulSet")
 		} else if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +92,7 @@ func pods(t *testing.T) (all []deployed) {
 	return all
 }
 
-// The three brokers of kubernetes.yaml bootstrap a cluster and go through a rolling restart without a producer error.
+// The chart's three brokers bootstrap a cluster and go through a rolling restart without a producer error.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "streambus")

@@ -1,4 +1,4 @@
-# Every value of the chart, changed from its default, except the name, the restore and the mirror.
+# Every value of the chart, changed from its default, except the name, `insecure`, the restore and the mirror.
 replicas: 4
 image: {repository: registry.example.com/streambus, tag: 1.2.3, pullSecrets: [registry]}
 resources: {limits: {memory: 8Gi}}

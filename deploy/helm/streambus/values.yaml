@@ -24,6 +24,9 @@ storage:
 # Broker settings, as in `log.retention.hours: 72`. They override the chart's own. A change restarts the pods in turn.
 config: {}
 
+# Allow clients without TLS or authentication. Otherwise tls.secretName and users.secretName are required.
+insecure: false
+
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. It encrypts the client listeners and the
   # console, and authenticates the brokers to each other.
@@ -52,7 +55,7 @@ external:
   domain: ""
   annotations: {} # for each Service
   sourceRanges: [] # the CIDRs that may connect; default: all
-  insecure: false # allow external access without TLS and users
+  insecure: false # like `insecure`, but for external access too
 
 monitoring:
   # A PodMonitor and a PrometheusRule for the Prometheus Operator.

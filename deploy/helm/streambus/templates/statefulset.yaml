@@ -9,6 +9,9 @@
 {{- if and $v.zones.enabled (not $v.zones.podLabel) (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
 {{- fail "zones needs Kubernetes 1.35 or later, which labels each pod with its node's zone; if something else does that here, name the label in zones.podLabel" }}
 {{- end }}
+{{- if not (or $v.insecure $v.external.insecure (and $v.tls.secretName $v.users.secretName)) }}
+{{- fail "the brokers need tls.secretName and users.secretName, as in docs/operations/kubernetes.md; to run without TLS or authentication, set insecure=true" }}
+{{- end }}
 {{- if not (default dict $v.restore).enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
