@@ -15,7 +15,7 @@ help:
 	@printf '  %-18s %s\n' \
 		demo 'build, start a broker, run a load spike, verify every record' \
 		build 'build the programs into bin/' \
-		test 'the quick tests; FULL=1 for those that CI runs' \
+		test 'the quick tests; FULL=1 adds the slow ones' \
 		test-e2e 'tests with real processes, disks and a browser' \
 		lint 'gofmt, go vet and staticcheck' \
 		docs 'regenerate the reference pages' \
@@ -69,19 +69,25 @@ TESTED   = $(PROGRESS) 'compiling and testing' $(GO) run ./tools/tested$(if $(ST
 # -vet=off: `make lint` runs go vet.
 CACHED   = -vet=off -timeout $(TIMEOUT) $(WIDE)
 TEST     = -count=1 $(CACHED)
-E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
 # Go's test cache misses variables that are read before the tests start, as rapid's and some seeds are.
 UNCACHED = $(or $(TEST_SEED),$(filter-out 1,$(RAPID_SEED)),$(filter-out RAPID_SEED,$(filter RAPID_%,$(.VARIABLES))))
 # A quick run checks a quarter of each property's cases, as testenv.Sample does for the other random tests.
 QUICK    = RAPID_CHECKS=$(or $(RAPID_CHECKS),25) $(TESTED) -short $(if $(UNCACHED),$(TEST),$(CACHED))
 
-# GOGC: linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 .PHONY: test
+ifdef E2E
+# One run compiles and links each package's tests once. The programs would inherit GOGC, so it stays unset.
+test: test-programs
+test: export TEST_BIN := $(CURDIR)/bin
+test: TEST += -tags $(TAGS),e2e
+else
+# Linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
 test: export GOGC ?= 400
+endif
 test: WIDE = -p $(shell expr $(CORES) + 2)
-test: ## in-process tests, which need nothing but Go; FULL=1 adds the slow and real-time ones, and ignores Go's test cache; PACKAGES=./... STRICT=1
-	@$(if $(FULL)$(STRICT)$(TEST_NIGHTLY),$(TESTED) $(TEST),$(QUICK)) $(or $(PACKAGES),./...)
+test: ## in-process tests, which need nothing but Go; FULL=1 adds the slow and real-time ones, and ignores Go's test cache; E2E=1 adds make test-e2e to that; PACKAGES=./... STRICT=1
+	@$(if $(FULL)$(E2E)$(STRICT)$(TEST_NIGHTLY),$(TESTED) $(TEST),$(QUICK)) $(or $(PACKAGES),./...)
 
 ##@ More tests
 .PHONY: test-programs
@@ -90,7 +96,7 @@ test-programs: build
 
 .PHONY: test-e2e
 test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./... STRICT=1
-	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
+	$(TESTED) -only e2e -tags $(TAGS),e2e $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-platforms
 test-platforms: build ## the deb in a guest with systemd, and the image under Podman; needs root and .ci/install platforms; TEST_NIGHTLY=1 for all cases; GUEST=bookworm STRICT=1
@@ -303,6 +309,7 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects side effe
 	$(GO) run ./tools/internal/ifheaders $(filter-out bin/,$(wildcard */))
 	$(GO) vet -tags $(TAGS),e2e,clients,platforms ./...
 	$(GO) vet -C bench/peers -tags $(TAGS),e2e ./...
+	$(GO) vet -C tools/dev ./...
 	$(GO) vet -tags= ./engine/internal/uring
 	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients,platforms ./...
 
@@ -332,16 +339,13 @@ PROMISED = -e '^- (\./|package $(MODULE)/)broker/(brokertest|admin)[.:]' \
 	-e '^- \./engine/disk\.[(*]*(FS|File|Entry)\b' \
 	-e '^- package $(MODULE)/(broker|broker/internal/config|engine/disk):'
 
-# apidiff exits 0 whatever it finds. It type-checks each tree once, and compiles neither. The names that the release
-# marks as deprecated are not promised, so they are taken out of its copy.
+# The names that the release marks as deprecated are not promised, so they are taken out of its copy.
 .PHONY: lint-api
 lint-api: ## check the promised Go API against the last release with apidiff; RELEASE=commit
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; export GOGC=400 GOMEMLIMIT=2GiB; \
-	$(GO) build -modfile=tools/dev/go.mod -o "$$dir" golang.org/x/exp/cmd/apidiff; \
 	git archive --prefix=release/ -o "$$dir/release.tar" $(RELEASE) || { echo 'this needs the git history: run git fetch --unshallow'; exit 1; }; \
 	tar -x -f "$$dir/release.tar" -C "$$dir" --exclude=broker/admin/deprecated.go; \
-	(cd "$$dir/release" && ../apidiff -m -w ../release.api $(MODULE)); \
-	"$$dir/apidiff" -m -incompatible -allow-internal "$$dir/release.api" $(MODULE) >"$$dir/changes"; \
+	$(GO) run -C tools/dev ./apidiff "$$dir/release" "$(CURDIR)" >"$$dir/changes"; \
 	if grep -E $(PROMISED) "$$dir/changes" | grep -vF 'admin.MirrorOptions.Rules: removed'; then \
 		echo 'the changes above break the Go API that release $(RELEASE) promises'; exit 1; \
 	fi
