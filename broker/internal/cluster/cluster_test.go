@@ -82,6 +82,33 @@ func TestBootstrapAndFailover(t *testing.T) {
 	stopAll(nodes...)
 }
 
+// TestNewClusterWaitsForItsServers has the third of three empty brokers stall between the greetings and its registration.
+func TestNewClusterWaitsForItsServers(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, 3)
+	late, ends := nodes[2], make(chan error, 2)
+	late.begin()
+	for _, n := range nodes[:2] {
+		n.begin()
+		go func() { ends <- n.c.Open(t.Context()) }()
+	}
+	if bootstrap, err := late.c.Lifecycle.ShouldBootstrap(t.Context()); bootstrap || err != nil {
+		t.Fatalf("the third broker bootstraps: %t, %v", bootstrap, err)
+	}
+	for _, n := range nodes[:2] {
+		testenv.Eventually(t, "it names the missing broker", func() bool {
+			return strings.Contains(n.c.Lifecycle.Waiting(), "broker 3 at "+late.at+" has not joined")
+		})
+	}
+	if len(ends) > 0 {
+		t.Fatalf("a broker did not wait: %v", <-ends)
+	}
+	if err := errors.Join(late.c.Open(t.Context()), <-ends, <-ends); err != nil {
+		t.Error(err)
+	}
+	stopAll(nodes...)
+}
+
 // TestRestoredDirectory starts a broker from a backup of its data directory. It must refuse, with advice.
 func TestRestoredDirectory(t *testing.T) {
 	t.Parallel()

@@ -80,6 +80,7 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 	slices.SortFunc(met, func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) })
 	met = slices.Compact(met)
 	l.peers.SetServerDirectories(met)
+	l.newServers.Store(&greetings)
 	if !slices.ContainsFunc(met, func(d meta.UUID) bool { return d != own }) {
 		_, suspect, _ := l.heard()
 		reason = reasonToListen(suspect, time.Since(l.started))
@@ -97,33 +98,36 @@ func (l *Lifecycle) meet(ctx context.Context) (bootstrap, join bool, reason stri
 				"controller.quorum.bootstrap.servers must be the same on all", g.Node)
 		}
 	}
-	for _, g := range greetings {
-		l.met = append(l.met, g.Node)
-	}
 	return true, false, ""
 }
 
-// AwaitBootstrapServers waits until the brokers with which this one has just bootstrapped the cluster have registered.
-// A topic that it created earlier would get fewer replicas by default, and keep them. Errors: the context's.
+// AwaitBootstrapServers waits until the brokers with which this one has just formed a new cluster have registered. A topic
+// that a client created earlier would get fewer replicas by default, and keep them. Errors: the context's.
 func (l *Lifecycle) AwaitBootstrapServers(ctx context.Context) error {
-	const warnAfter = 2 * time.Second
-	warning := time.AfterFunc(warnAfter, func() {
-		l.o.Logger.Warn("waiting for all bootstrap servers to join the new cluster; to continue without one, restart this broker",
-			"missing", l.unregistered())
-	})
+	defer l.newServers.Store(nil)
+	warning := time.AfterFunc(warnAfterWaiting, func() { l.o.Logger.Warn("waiting for other brokers", "reason", l.reasonToAwaitServers()) })
 	defer warning.Stop()
-	for delay := 2 * time.Millisecond; len(l.unregistered()) > 0; delay = backoff.Next(delay, 0, bootstrapBackoff) {
+	for delay := 2 * time.Millisecond; l.reasonToAwaitServers() != ""; delay = backoff.Next(delay, 0, bootstrapBackoff) {
 		if sleep.For(ctx, delay) != nil {
-			return fmt.Errorf("wait for brokers %v to join the new cluster: %w", l.unregistered(), context.Cause(ctx))
+			return fmt.Errorf("wait for a cluster: %w; %s", context.Cause(ctx), l.reasonToAwaitServers())
 		}
 	}
 	return nil
 }
 
-// unregistered returns those of l.met that have not registered.
-func (l *Lifecycle) unregistered() []int32 {
-	registered := l.o.Store.Image().Registered
-	return slices.DeleteFunc(slices.Clone(l.met), func(node int32) bool { return registered[node] != nil })
+// reasonToAwaitServers names a bootstrap server of a new cluster that has not registered, or returns "".
+func (l *Lifecycle) reasonToAwaitServers() string {
+	servers := l.newServers.Load()
+	if servers == nil {
+		return ""
+	}
+	for _, g := range *servers {
+		if l.o.Store.Image().Registered[g.Node] == nil {
+			return fmt.Sprintf("broker %d at %s has not joined the new cluster: start it; if you restart the others instead, "+
+				"they continue without it, and new topics get fewer replicas", g.Node, g.Address)
+		}
+	}
+	return ""
 }
 
 // reasonToListen says why a broker that knows no other must not bootstrap a cluster yet, or returns "".

@@ -89,7 +89,8 @@ type Lifecycle struct {
 
 	started time.Time // since when it has been taking calls
 	callers callers
-	met     []int32 // the brokers with which this process has bootstrapped the cluster; only ShouldBootstrap writes it
+	// newServers holds the bootstrap servers if none had a cluster when this broker met them, until they have registered.
+	newServers atomic.Pointer[[]rpc.Greeting]
 
 	registered  atomic.Bool
 	ready       atomic.Bool // it asks to be unfenced

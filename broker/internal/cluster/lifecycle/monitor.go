@@ -159,6 +159,9 @@ func (l *Lifecycle) controlled() bool {
 	return l.registered.Load() && l.peers.ControllerID() != meta.NoBroker
 }
 
+// warnAfterWaiting is how long a broker waits for others before it logs why.
+const warnAfterWaiting = 2 * time.Second
+
 // waitState is why this broker waits for others.
 type waitState struct {
 	reason      string
@@ -168,7 +171,10 @@ type waitState struct {
 
 // Waiting says which brokers this one waits for and what it cannot do until then, or "" if it does not wait.
 func (l *Lifecycle) Waiting() string {
-	if w := l.waiting.Load(); w != nil && !l.controlled() {
+	if l.controlled() {
+		return l.reasonToAwaitServers()
+	}
+	if w := l.waiting.Load(); w != nil {
 		return w.reason
 	}
 	return ""
@@ -186,7 +192,7 @@ func (l *Lifecycle) setWaiting(since time.Time, reason string, unreachable ...in
 	if old := l.waiting.Load(); old != nil && old.reason == reason {
 		w.logged = old.logged
 	}
-	if reason != "" && !w.logged && time.Since(since) > 2*time.Second {
+	if reason != "" && !w.logged && time.Since(since) > warnAfterWaiting {
 		w.logged = true
 		l.o.Logger.Warn("waiting for other brokers", "reason", reason)
 	}
