@@ -102,7 +102,11 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 	slices.SortFunc(rows, func(a, b Setting) int { return cmp.Compare(a.Key, b.Key) })
 	for _, k := range keys {
 		if !slices.ContainsFunc(rows, func(s Setting) bool { return s.Key == k }) {
-			err = errors.Join(err, fmt.Errorf("%s: unknown setting %q; `streambus config get --all` lists the settings", what, k))
+			advice := "unknown setting %q; `streambus config get --all` lists the settings"
+			if of == (Resource{}) { // Brokers describe only the cluster-wide values that are set.
+				advice = "%q is not set for all brokers; `streambus config get --broker ID --all` lists the values in effect"
+			}
+			err = errors.Join(err, fmt.Errorf("%s: "+advice, what, k))
 		}
 	}
 	return rows, err
