@@ -38,8 +38,9 @@ value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, PAT
 PATH=shape keeps the positions of digits, letters and punctuation, as a ZIP code needs.
 
 A masked capture reads the topics twice. It fails if a path matches nothing, a record cannot be decoded, an original
-e-mail address remains, or another field often repeats the originals. It prints the paths that stay unmasked: read them,
-because a renamed field or a rare copy is written. PATH? omits the warning about records that lack the field.
+e-mail address remains, or another field often repeats the originals. It omits a record with a rarer copy. It prints the
+paths that stay unmasked: read them, because a renamed field is written. PATH? omits the warning about records that lack
+the field.
 
 A time is a duration before now (15m), a duration after now (+5m), now, a date and time (2026-11-27T09:00:00Z, or
 "2026-11-27 09:00" in the local time zone), or Unix milliseconds. The command waits for a --to in the future.

@@ -229,7 +229,7 @@ func TestARareCopyIsNeitherWrittenNorSent(t *testing.T) {
 		records = append(records, kgo.StringRecord(fmt.Sprintf(`{"name":"Customer %d","note":"paid"}`, n)))
 	}
 	c, d := newTopicCluster(t, records...), replayDir{t, t.TempDir()}
-	const warning = `records of topic t are omitted, because they have a copy of "value.name" in value.note .1 record`
+	const warning = `masking omits 1 of 21 records of topic t, because value.note has a copy of "value.name"`
 	replay := func(script, output string) {
 		t.Helper()
 		staging := stagingCluster(t, 1)

@@ -201,7 +201,7 @@ func (a *Audit) absences(i int) (warnings []string) {
 
 // judgeCopies describes the originals that remain in a topic.
 func (a *Audit) judgeCopies(m *Masker) (refusals, warnings []string) {
-	var omitted, kept []string
+	var kept []string
 	for _, at := range m.places {
 		for i := range m.rules {
 			rule := &m.rules[i]
@@ -213,21 +213,28 @@ func (a *Audit) judgeCopies(m *Masker) (refusals, warnings []string) {
 				warnings = append(warnings, finding+"fields does not hide them, so use mask if they are personal")
 			case extent != "":
 				refusals = append(refusals, finding+remedy(at, rule))
-			case c.telling.n > 0 && !rule.Edit:
-				omitted = append(omitted, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.telling.n), "record")))
-			case c.addresses.n > 0:
+			case rule.Edit && c.addresses.n > 0:
 				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.all.n), "record")))
+			case rule.Edit || c.telling.n == 0:
+			case c.telling.n > 1 && 10*c.telling.n >= m.record:
+				// These copies may be coincidences, but the rest would no longer be the topic's traffic.
+				refusals = append(refusals, fmt.Sprintf("%s has a copy of %q in %s, which are too many to omit without --skip-unmaskable: %s",
+					at, rule.Name, share(c, m), remedy(at, rule)))
+			default:
+				warnings = append(warnings, fmt.Sprintf("masking omits %s, because %s has a copy of %q: %s",
+					share(c, m), at, rule.Name, remedy(at, rule)))
 			}
 		}
-	}
-	if len(omitted) > 0 {
-		warnings = append(warnings, fmt.Sprintf("records of topic %s are omitted, because they have a copy of %s: "+
-			"to keep them, mask that field too, or accept coincidences with --allow-copies PATH", m.opts.Topic, strings.Join(omitted, ", ")))
 	}
 	if len(kept) > 0 {
 		warnings = append(warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
 	return refusals, warnings
+}
+
+// share says how many of a masker's records have the copies.
+func share(c *copies, m *Masker) string {
+	return fmt.Sprintf("%d of %s of topic %s", c.telling.n, text.Plural(int(m.record), "record"), m.opts.Topic)
 }
 
 // frequency says how often a place repeats the originals of a rule, or returns "" if that can be a coincidence.

@@ -21,6 +21,9 @@ const (
 	maxEdited    = 50
 )
 
+// placeholders stand for a missing value, so they reveal nothing, and often fill several fields of a record.
+var placeholders = regexp.MustCompile(`(?i)^(none|null|unknown|undefined|anonymous|empty)$`)
+
 // original is a text that a rule has replaced in the current record.
 type original struct {
 	// text is in lower case if it is an e-mail address.
@@ -39,7 +42,7 @@ func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) 
 	for _, f := range fields {
 		rule.kinds |= f.is()
 		if rule.AllowCopies || f.kind == kindBoolean || len(f.text) < minWholeCopy || bytes.Contains(replacement, f.text) ||
-			(rule.Edit && len(m.originals) >= maxEdited) {
+			(rule.Edit && len(m.originals) >= maxEdited) || placeholders.Match(f.text) {
 			continue
 		}
 		o := original{bytes.Clone(f.text), rule, isAddress(f.text)}
