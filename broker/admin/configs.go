@@ -104,7 +104,7 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 		if !slices.ContainsFunc(rows, func(s Setting) bool { return s.Key == k }) {
 			advice := "unknown setting %q; `streambus config get --all` lists the settings"
 			if of == (Resource{}) { // Brokers describe only the cluster-wide values that are set.
-				advice = "%q is not set for all brokers; `streambus config get --broker ID --all` lists the values in effect"
+				advice = "%q is not set for all brokers, or is misspelled; `streambus config get --broker ID --all` lists the settings"
 			}
 			err = errors.Join(err, fmt.Errorf("%s: "+advice, what, k))
 		}
