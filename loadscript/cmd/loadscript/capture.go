@@ -37,10 +37,10 @@ and with --schema-registry its schemas, which a replay needs to translate their 
 value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, PATH=JSON sets a constant, and
 PATH=shape keeps the positions of digits, letters and punctuation, as a ZIP code needs.
 
-A masked capture reads the topics twice. It fails if a path matches nothing, a record cannot be decoded, an original
-e-mail address remains, or another field often repeats the originals. It omits a record with a rarer copy. It prints the
-paths that stay unmasked: read them, because a renamed field is written. PATH? omits the warning about records that lack
-the field.
+A masked capture reads the topics three times. It fails if a path matches nothing, a record cannot be decoded, an original
+e-mail address remains, or another field often repeats the originals. It omits a record with a rarer copy of any record's
+original. It prints the paths that stay unmasked: read them, because a renamed field is written. PATH? omits the warning
+about records that lack the field.
 
 A time is a duration before now (15m), a duration after now (+5m), now, a date and time (2026-11-27T09:00:00Z, or
 "2026-11-27 09:00" in the local time zone), or Unix milliseconds. The command waits for a --to in the future.
@@ -150,17 +150,14 @@ func (f *captureFlags) options(args []string, now time.Time) (o recorder.Options
 	if o.Mask, err = mask.ParseRules(f.mask); err != nil {
 		return o, usagef("--mask: %v", err)
 	}
-	if len(o.Mask) == 0 && (masking.secretFile != "" || masking.skip) {
-		return o, usagef("--mask-secret-file and --skip-unmaskable mask nothing by themselves: name the data, as in --mask value.email")
+	if len(o.Mask) == 0 && (masking.secretFile != "" || masking.skip || len(masking.allowCopies) > 0) {
+		return o, usagef("--mask-secret-file, --skip-unmaskable and --allow-copies mask nothing by themselves: " +
+			"name the data, as in --mask value.email")
 	}
-	if err := masking.checkAllowCopies(o.Mask); err != nil {
-		return o, err
-	}
-	mask.AllowCopies(o.Mask, masking.allowCopies)
 	if err := masking.readSecret(); err != nil {
 		return o, err
 	}
-	o.Secret, o.SkipUnmaskable = masking.secret, masking.skip
+	o.Secret, o.SkipUnmaskable, o.AllowCopies = masking.secret, masking.skip, masking.allowCopies
 	if o.Registry, err = f.cluster.registry(o.Client.Brokers); err != nil {
 		return o, err
 	}

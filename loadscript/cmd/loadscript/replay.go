@@ -33,16 +33,7 @@ func (f *maskFlags) add(flags *pflag.FlagSet) {
 		"`file` with the secret from which masked values are derived (default: a random secret that is not stored)")
 	flags.BoolVar(&f.skip, "skip-unmaskable", false, "omit the captured records that cannot be masked, instead of refusing them all")
 	flags.StringArrayVar(&f.allowCopies, "allow-copies", nil,
-		"accept that the originals of this replaced `path` remain elsewhere in their records, such as an ID in the key; can be repeated")
-}
-
-func (f *maskFlags) checkAllowCopies(rules []mask.Rule) error {
-	for _, name := range f.allowCopies {
-		if !slices.ContainsFunc(rules, func(r mask.Rule) bool { return r.IsNamed(name) }) {
-			return usagef("--allow-copies: %q is not replaced: write the path as mask or fields has it", name)
-		}
-	}
-	return nil
+		"accept masked values at this unmasked `path`, or anywhere if it is the masked path; can be repeated")
 }
 
 // readSecret reads the file once, because it may be a pipe.
@@ -73,8 +64,8 @@ type replayCheck struct {
 	registry *schema.Registry
 	progress io.Writer
 	notes    []plan.Problem
-	// rules holds those of all replays.
-	rules []mask.Rule
+	// surveys holds those of all replays.
+	surveys []*mask.Audit
 }
 
 func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
@@ -108,27 +99,53 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
 	if !replaces && (c.flags.secret != nil || c.flags.skip) {
 		return usagef(`--mask-secret-file and --skip-unmaskable mask nothing by themselves: write replay(…, mask = ["value.email"])`)
 	}
-	return c.flags.checkAllowCopies(c.rules)
+	if err := mask.CheckAllowCopies(c.flags.allowCopies, c.surveys...); err != nil {
+		return usagef("%v", err)
+	}
+	return nil
 }
 
 // check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
 func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan.Produce) error {
-	audit := &mask.Audit{Skip: c.flags.skip, Survey: true}
+	var masked []*plan.Produce
+	sources := map[*plan.Produce]datafile.Source{}
 	for _, flow := range flows {
 		flow.Replay.Secret, flow.Replay.SkipUnmaskable, flow.Replay.AllowCopies = c.flags.secret, c.flags.skip, c.flags.allowCopies
 		source, err := datafile.Decode(flow.Value.File.Source[0])
 		if err == nil && c.registry != nil && !source.Selection.Metadata.Registry {
 			err = c.assumeSchemas(ctx, flow, source)
 		}
-		if err == nil && flow.Masks() {
-			err = c.tryMasks(ctx, s, flow, source, audit)
-		}
 		if err != nil {
 			return err
 		}
+		if sources[flow] = source; flow.Masks() {
+			masked = append(masked, flow)
+		}
 	}
-	if len(audit.Maskers) == 0 {
+	if len(masked) == 0 {
 		return nil
+	}
+	rules, err := gen.MaskRules(masked[0])
+	if err != nil {
+		return err
+	}
+
+	// A copy can precede its original or be in another topic, so the survey needs the originals of all flows.
+	index := mask.Index{}
+	if mask.Searches(rules, c.flags.allowCopies) {
+		collect := &mask.Audit{Pass: mask.Collect, Skip: c.flags.skip, Index: index}
+		for _, flow := range masked {
+			if _, _, err := c.applyMasks(ctx, flow, sources[flow], collect); err != nil {
+				return err
+			}
+		}
+	}
+	audit := &mask.Audit{Pass: mask.Survey, Skip: c.flags.skip, Index: index}
+	c.surveys = append(c.surveys, audit)
+	for _, flow := range masked {
+		if err := c.tryMasks(ctx, s, flow, sources[flow], audit); err != nil {
+			return err
+		}
 	}
 	findings, err := audit.Judge()
 	if err != nil {
@@ -140,8 +157,6 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	for _, warning := range findings.Warnings {
 		c.notes = append(c.notes, plan.Problem{Pos: flows[0].Pos, Message: warning, Warning: true})
 	}
-	rules, err := gen.MaskRules(flows[0])
-	c.rules = append(c.rules, rules...)
 
 	// A replay that only edits fields hides nothing, so its findings do not qualify the verdict.
 	replay := flows[0].Replay
@@ -150,7 +165,7 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	} else {
 		replay.Notes = append(replay.Notes, findings.Warnings...)
 	}
-	return err
+	return nil
 }
 
 // note adds a note for the terminal and for the report.
@@ -204,12 +219,11 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 	return err
 }
 
-// tryMasks masks all records of a flow, and tries the generators of its fields on the first ones.
-func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source, audit *mask.Audit) error {
-	const triedRecords = 1000
+// applyMasks gives all records of a flow to an audit, and counts those that it keeps.
+func (c *replayCheck) applyMasks(ctx context.Context, flow *plan.Produce, source datafile.Source, audit *mask.Audit) (*mask.Masker, int64, error) {
 	masker, err := gen.NewMasker(flow, source.Selection.Metadata.Schemas)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
 	audit.Maskers = append(audit.Maskers, masker)
 	var kept int64
@@ -220,13 +234,20 @@ func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan
 		}
 		return err
 	})
+	return masker, kept, err
+}
+
+// tryMasks masks all records of a flow, and tries the generators of its fields on the first ones.
+func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source, audit *mask.Audit) error {
+	const triedRecords = 1000
+	masker, kept, err := c.applyMasks(ctx, flow, source, audit)
 	if err != nil {
 		return err
 	}
 	if kept == 0 {
-		return fmt.Errorf("no record of topic %s can be masked: %s", flow.Replay.Topic, audit.Omitted())
+		return fmt.Errorf("no record of topic %s can be masked: %w", flow.Replay.Topic, audit.WhyOmitted())
 	}
-	flow.Replay.OmitCopies = audit.HasCopies()
+	flow.Replay.Originals = audit.IndexToDeliver()
 	s.ShortenReplay(flow, kept)
 	if !source.Selection.Metadata.Registry && !c.trustIDs {
 		flow.Replay.SchemaDependent = masker.SchemaDependent()

@@ -212,9 +212,10 @@ func TestAFrequentCopyIsPassedOnOnlyOnRequest(t *testing.T) {
 	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, `key of topic t repeats .* 2 of 2 records.*no file was written`)
 	c.expect(d.capture()+" --mask value.id --allow-copies id", plan.ExitConfig, "is not replaced")
 	c.expect(d.capture()+" --mask value.id --allow-copies value.id", plan.ExitPass, "unmasked in topic t: key")
+	c.expect(d.capture()+" --mask value.id --allow-copies key", plan.ExitPass, "unmasked in topic t: key")
 	c.expect(d.capture(), plan.ExitPass, "")
 	staging, command := stagingCluster(t, 1), d.run(`replay("c", speed = "max", fields = {"id": gen.name()})`)
-	staging.expect(command, plan.ExitScript, `--allow-copies "id"`)
+	staging.expect(command, plan.ExitScript, `--allow-copies "key"`)
 	staging.expect(command+" --allow-copies id --allow-copies di", plan.ExitConfig, "is not replaced")
 	staging.expect(command+" --allow-copies id", plan.ExitPass, "")
 	if got := staging.records(); len(got) != 2 || string(got[0].Key) != "o-4711" || bytes.Contains(got[0].Value, got[0].Key) {
@@ -224,12 +225,13 @@ func TestAFrequentCopyIsPassedOnOnlyOnRequest(t *testing.T) {
 
 func TestARareCopyIsNeitherWrittenNorSent(t *testing.T) {
 	t.Parallel()
-	records := []*kgo.Record{kgo.StringRecord(`{"name":"Ada Lovelace","note":"call Ada Lovelace"}`)}
+	records := []*kgo.Record{kgo.StringRecord(`{"name":"Alan Turing","note":"sent by Ada Lovelace"}`),
+		kgo.StringRecord(`{"name":"Ada Lovelace","note":"call Ada Lovelace"}`)}
 	for n := range 20 {
 		records = append(records, kgo.StringRecord(fmt.Sprintf(`{"name":"Customer %d","note":"paid"}`, n)))
 	}
 	c, d := newTopicCluster(t, records...), replayDir{t, t.TempDir()}
-	const warning = `masking omits 1 of 21 records of topic t, because value.note has a copy of "value.name"`
+	const warning = `masking omits 2 of 22 records of topic t, because value.note has a copy of "value.name"`
 	replay := func(script, output string) {
 		t.Helper()
 		staging := stagingCluster(t, 1)
@@ -328,8 +330,8 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 	for _, bad := range []struct{ last, fields, want string }{
 		{`{}`, `"phone?": gen.name()`, `no captured record has "phone`},
 		{`{"email":"ada@real.test","login":"ada@real.test"}`, `"email": gen.email()`, `value.login has a copy of "email"`},
-		{`{"after":{"Email":"ada@real.test"}}`, `"email": gen.shared(gen.email())`, `value.after.Email .* e-mail address`},
-		{string(avroData(2, "ada@real.test")), `"email": gen.email()`, `value.mail .* e-mail address`},
+		{`{"after":{"Email":"ada@real.test"}}`, `"email": gen.shared(gen.email())`, `value.after.Email has a copy`},
+		{string(avroData(2, "ada@real.test")), `"email": gen.email()`, `value.mail has a copy`},
 		{`ada@real.test`, `"email": gen.email()`, "not a JSON.*--skip-unmaskable"},
 	} {
 		d.write("c", many+kcatLine(0, "", []byte(bad.last)))

@@ -58,10 +58,10 @@ type Replay struct {
 	// The command sets the remaining fields after the script has run. An empty Secret stands for a random one.
 	Secret         []byte `json:"-"`
 	SkipUnmaskable bool   `json:"skip_unmaskable,omitempty"`
-	// AllowCopies holds the paths whose originals may remain elsewhere in their records.
+	// AllowCopies holds the paths of --allow-copies.
 	AllowCopies []string `json:"allow_copies,omitempty"`
-	// OmitCopies says that the capture has records with a copy of a masked value, which the replay must find and omit.
-	OmitCopies bool `json:"omit_copies,omitempty"`
+	// Originals is the mask.Index with which the replay finds and omits the records with a copy, or nil if it has none.
+	Originals map[uint64]uint64 `json:"-"`
 	// SchemaIDs holds the replacements of the keys' and the values' schema IDs.
 	SchemaIDs [2]map[string][]byte `json:"-"`
 	// SchemaDependent is a path whose originals could be sent if the capture, which has no schemas, is from a cluster with

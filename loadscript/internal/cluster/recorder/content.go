@@ -42,8 +42,8 @@ type topicContent struct {
 	withID, records int64
 }
 
-func newContent(ctx context.Context, opts Options) *content {
-	c := &content{topics: map[string]*topicContent{}, audit: mask.Audit{Skip: opts.SkipUnmaskable}}
+func newContent(ctx context.Context, opts Options, pass mask.Pass, index mask.Index) *content {
+	c := &content{topics: map[string]*topicContent{}, audit: mask.Audit{Pass: pass, Skip: opts.SkipUnmaskable, Index: index}}
 	for _, name := range opts.Topics {
 		t := &topicContent{}
 		resolve := func(capture.Part, []byte) *capture.Schema { return nil }
@@ -51,7 +51,7 @@ func newContent(ctx context.Context, opts Options) *content {
 			t.catalog = opts.Registry.Catalog(name)
 			resolve = func(p capture.Part, id []byte) *capture.Schema { return t.catalog.Resolve(ctx, p, id) }
 		}
-		t.masker = mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Resolve: resolve})
+		t.masker = mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Resolve: resolve, AllowCopies: opts.AllowCopies})
 		c.topics[name], c.audit.Maskers = t, append(c.audit.Maskers, t.masker)
 	}
 	return c
@@ -83,29 +83,42 @@ func (c *content) admit(ctx context.Context, r *capture.Record, codec uint8) (bo
 // rehearse masks all records without writing them. The originals in a copy or behind a mistyped path would
 // otherwise be on the disk by the time that the capture is refused.
 func (r *recorder) rehearse(ctx context.Context) error {
-	if len(r.opts.Mask) == 0 {
+	if len(r.opts.Mask) == 0 || r.remaining() == 0 {
 		return nil
 	}
-	trial, progress := *r, r.opts.Progress
-	trial.content, trial.spans = newContent(ctx, r.opts), nil
-	trial.content.audit.Survey = true
-	trial.opts.Progress = func(done float64) { progress(done / 2) }
-	r.opts.Progress = func(done float64) { progress((1 + done) / 2) }
-	for _, s := range r.spans {
-		trial.spans = append(trial.spans, new(*s))
+	passes := []mask.Pass{mask.Survey}
+	if mask.Searches(r.opts.Mask, r.opts.AllowCopies) {
+		passes = []mask.Pass{mask.Collect, mask.Survey}
 	}
-	if trial.remaining() == 0 {
-		return nil
+	progress := r.opts.Progress
+	progressOf := func(pass int) func(float64) {
+		return func(done float64) { progress((float64(pass) + done) / float64(len(passes)+1)) }
 	}
-	if err := trial.copy(ctx); err != nil {
-		return err
+	r.opts.Progress = progressOf(len(passes))
+
+	index := mask.Index{}
+	var survey *mask.Audit
+	for i, pass := range passes {
+		trial := *r
+		trial.content, trial.spans, trial.opts.Progress = newContent(ctx, r.opts, pass, index), nil, progressOf(i)
+		for _, s := range r.spans {
+			trial.spans = append(trial.spans, new(*s))
+		}
+		if err := trial.copy(ctx); err != nil {
+			return err
+		}
+		survey = &trial.content.audit
 	}
-	findings, err := trial.content.audit.Judge()
+
+	if err := mask.CheckAllowCopies(r.opts.AllowCopies, survey); err != nil {
+		return fmt.Errorf("%w: %w", ErrMask, err)
+	}
+	findings, err := survey.Judge()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
 	r.result.Notes, r.result.Warnings = findings.Notes, findings.Warnings
-	r.content.audit.OmitCopies = trial.content.audit.HasCopies()
+	r.content.audit.Index = survey.IndexToDeliver()
 	return nil
 }
 

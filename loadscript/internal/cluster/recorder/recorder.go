@@ -44,6 +44,8 @@ type Options struct {
 	Secret []byte
 	// SkipUnmaskable omits the records that cannot be masked. Otherwise the first one fails the capture.
 	SkipUnmaskable bool
+	// AllowCopies holds the paths of --allow-copies.
+	AllowCopies []string
 }
 
 // Result describes a complete capture.
@@ -99,7 +101,7 @@ func Record(ctx context.Context, out io.Writer, opts Options) (Result, error) {
 	if err := r.findSpans(ctx, source.Partitions); err != nil {
 		return Result{}, fmt.Errorf("%w: listing offsets: %w", kclient.ErrUnreachable, err)
 	}
-	r.content = newContent(ctx, opts)
+	r.content = newContent(ctx, opts, mask.Deliver, nil)
 	if err := r.rehearse(ctx); err != nil {
 		return Result{}, err
 	}

@@ -23,7 +23,7 @@ func (s *scope) openCapture(flow *plan.Produce) error {
 	if err != nil {
 		return err
 	}
-	masks, audit := flow.Masks(), mask.Audit{Skip: replay.SkipUnmaskable, OmitCopies: replay.OmitCopies}
+	masks, audit := flow.Masks(), mask.Audit{Pass: mask.Deliver, Skip: replay.SkipUnmaskable, Index: replay.Originals}
 	translator := capture.Translator{IDs: replay.SchemaIDs}
 	s.schemas = resolver(schemas, translator)
 	s.capture, err = datafile.Captured(source, func(r *capture.Record) (bool, error) {
@@ -71,7 +71,6 @@ func MaskRules(flow *plan.Produce) ([]mask.Rule, error) {
 		}
 		rules = append(rules, rule)
 	}
-	mask.AllowCopies(rules, replay.AllowCopies)
 	return rules, nil
 }
 
@@ -84,7 +83,8 @@ func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, erro
 	}
 	return mask.New(mask.Options{
 		Topic: replay.Topic, Rules: rules, Secret: replay.Secret, Resolve: resolver(schemas, capture.Translator{}),
-		DropsKey: flow.Key.Kind != "captured", DropsHeader: func(name []byte) bool { return !KeepsHeader(flow, name) },
+		AllowCopies: replay.AllowCopies,
+		DropsKey:    flow.Key.Kind != "captured", DropsHeader: func(name []byte) bool { return !KeepsHeader(flow, name) },
 	}), nil
 }
 

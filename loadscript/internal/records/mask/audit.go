@@ -1,126 +1,83 @@
 package mask
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
 )
 
-// Audit judges one pass over the topics of a capture, whose maskers have the same rules.
+// Pass is one of the readings of a capture. Each needs an Audit and Maskers of its own.
+type Pass int
+
+const (
+	// Collect comes first, and fills the Index. It is needed if Searches says so.
+	Collect Pass = iota + 1
+	// Survey collects the evidence that Judge needs.
+	Survey
+	// Deliver masks the records that are passed on, and omits those that the survey omitted.
+	Deliver
+)
+
+// Audit is one pass over the topics of a capture, whose maskers have the same rules.
 type Audit struct {
-	// Skip omits the records that cannot be masked. Otherwise the first ends the pass.
+	Pass Pass
+	// Skip omits the records that cannot be masked, and any number with copies. Otherwise the first ends the pass.
 	Skip bool
-	// Survey collects the evidence that Judge needs. A later pass over the same records can save that time.
-	Survey bool
-	// OmitCopies makes such a later pass omit the records with a copy, as the survey did. Set it to the survey's HasCopies.
-	OmitCopies bool
-	Maskers    []*Masker
+	// Index is shared by Collect and Survey. Deliver takes the survey's IndexToDeliver.
+	Index   Index
+	Maskers []*Masker
 
 	skipped              int
 	firstSkip, firstCopy error
-
-	// These maps find originals in other records and topics by their hashes: the former name in a change event, or a key
-	// that refers to a customer.
-	words         map[ruleWord]bool
-	addresses     map[uint64]*activeRule
-	leftAddresses map[uint64]topicPlace
-	// leak describes the first original address that remains in another record.
-	leak error
 }
-
-type ruleWord struct {
-	rule int
-	hash uint64
-}
-
-type topicPlace struct {
-	topic string
-	*place
-}
-
-// maxHashes limits each map of an Audit. A place is judged by its first maxSample words, if minSample of them recur.
-const (
-	maxHashes = 1_000_000
-	maxSample = 200
-	minSample = 10
-)
 
 // Apply masks a record with one of a.Maskers, and reports whether it may be passed on. It is valid until the next call.
 func (a *Audit) Apply(m *Masker, r *capture.Record) (keep bool, err error) {
 	if len(m.rules) == 0 {
 		return true, nil
 	}
-	m.strict, m.search = a.Skip, a.Skip || a.Survey || a.OmitCopies
+	m.strict, m.index = a.Skip, a.Index
+	m.remembers = a.Skip || a.Pass != Deliver || a.Index != nil
+	m.searches = m.remembers && a.Pass != Collect
 	err = m.apply(r)
 	switch {
-	case err == nil:
-		if a.Survey {
-			a.survey(m)
-		}
-		a.firstCopy = cmp.Or(a.firstCopy, m.copied)
-		return m.copied == nil, nil
-	case !a.Skip:
+	case err != nil && !a.Skip:
 		return false, fmt.Errorf("%w; --skip-unmaskable omits such records", err)
+	case a.Pass == Collect:
+		return false, a.Index.add(m)
+	case err != nil:
+		a.skipped, a.firstSkip = a.skipped+1, cmp.Or(a.firstSkip, err)
+		return false, nil
 	}
-	a.skipped, a.firstSkip = a.skipped+1, cmp.Or(a.firstSkip, err)
-	return false, nil
+	a.firstCopy = cmp.Or(a.firstCopy, m.copied)
+	return m.copied == nil, nil
 }
 
-// isWord reports whether a text is unlikely to equal one of another record by chance, as counters and times do.
-func isWord(text []byte) bool {
-	return len(text) >= minWholeCopy && bytes.ContainsFunc(text, func(r rune) bool { return unicode.IsLetter(r) && r != 'T' && r != 'Z' })
+// IndexToDeliver returns the Index for the pass after a survey. It is nil if that pass need not search.
+func (a *Audit) IndexToDeliver() Index {
+	if a.firstCopy == nil {
+		return nil
+	}
+	return a.Index
 }
 
-// survey adds the record that m has just masked.
-func (a *Audit) survey(m *Masker) {
-	if a.words == nil {
-		a.words, a.addresses, a.leftAddresses = map[ruleWord]bool{}, map[uint64]*activeRule{}, map[uint64]topicPlace{}
-	}
-	for _, o := range m.originals {
-		switch hash := maphash.Bytes(hashSeed, o.text); {
-		case o.rule.Edit:
-		case o.address:
-			a.noteLeak(a.leftAddresses[hash], o.rule)
-			if len(a.addresses) < maxHashes {
-				a.addresses[hash] = o.rule
-			}
-		case isWord(o.text) && len(a.words) < maxHashes:
-			a.words[ruleWord{o.rule.index, hash}] = true
+// CheckAllowCopies fails for a path that is neither a rule's nor that of a place which one of the surveys has seen.
+func CheckAllowCopies(paths []string, surveys ...*Audit) error {
+	for _, path := range paths {
+		has := func(m *Masker) bool {
+			return slices.ContainsFunc(m.rules, func(r activeRule) bool { return r.isNamed(path) }) ||
+				slices.ContainsFunc(m.places, func(at *place) bool { return m.names(path, at) })
+		}
+		if !slices.ContainsFunc(surveys, func(a *Audit) bool { return slices.ContainsFunc(a.Maskers, has) }) {
+			return fmt.Errorf("--allow-copies: %q is not replaced, and is in no masked topic: write a path such as value.city", path)
 		}
 	}
-	for _, f := range m.left {
-		f.at.records.add(m.record, f.kind != 0)
-		if f.kind == kindText && len(f.at.words) < maxSample && isWord(f.text) {
-			f.at.words[maphash.Bytes(hashSeed, f.text)] = true
-		}
-		if !hasAddress(f.text) {
-			continue
-		}
-		at, lower := topicPlace{m.opts.Topic, f.at}, bytes.ToLower(unescape(f.text))
-		for _, address := range append(addressInText.FindAll(lower, -1), lower) {
-			hash := maphash.Bytes(hashSeed, address)
-			a.noteLeak(at, a.addresses[hash])
-			if len(a.leftAddresses) < maxHashes {
-				a.leftAddresses[hash] = at
-			}
-		}
-	}
-}
-
-// noteLeak reports an address that was seen both at a place and as an original of a rule. Either can be missing.
-func (a *Audit) noteLeak(at topicPlace, rule *activeRule) {
-	if at.place != nil && rule != nil && a.leak == nil {
-		a.leak = fmt.Errorf("%s of topic %s has an e-mail address that %q has in another record: %s",
-			at.place, at.topic, rule.Name, remedy(at.place, rule))
-	}
+	return nil
 }
 
 // Findings are what the user should know before masked records are passed on.
@@ -156,15 +113,14 @@ func (a *Audit) Judge() (f Findings, err error) {
 		}
 	}
 	if a.skipped > 0 {
-		f.Notes = append(f.Notes, a.Omitted())
+		f.Notes = append(f.Notes, fmt.Sprintf("--skip-unmaskable omits %s; %v", text.Plural(a.skipped, "record"), a.firstSkip))
 	}
 	for _, m := range a.Maskers {
 		if m.unedited > 0 {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("fields leaves %d of %s of topic %s unchanged, because %v",
 				m.unedited, text.Plural(int(m.record), "record"), m.opts.Topic, m.whyUnedited))
 		}
-		refused, warnings := a.judgeCopies(m)
-		refusals, f.Warnings = append(refusals, refused...), append(f.Warnings, warnings...)
+		refusals = append(refusals, a.judgeCopies(m, &f)...)
 		if slices.ContainsFunc(m.rules, func(r activeRule) bool { return !r.Edit }) {
 			f.Notes = append(f.Notes, m.unmasked())
 		}
@@ -173,19 +129,11 @@ func (a *Audit) Judge() (f Findings, err error) {
 	if len(refusals) > 0 {
 		return f, errors.New(strings.Join(refusals[:min(len(refusals), listed)], "; "))
 	}
-	return f, a.leak
+	return f, nil
 }
 
-// HasCopies reports whether the pass has omitted a record because of a copy, without Skip.
-func (a *Audit) HasCopies() bool { return a.firstCopy != nil }
-
-// Omitted says why the pass has omitted records. It must have done so.
-func (a *Audit) Omitted() string {
-	if !a.Skip {
-		return a.firstCopy.Error()
-	}
-	return fmt.Sprintf("--skip-unmaskable omits %s; %v", text.Plural(a.skipped, "record"), a.firstSkip)
-}
+// WhyOmitted says why the pass has omitted a record. It must have done so.
+func (a *Audit) WhyOmitted() error { return cmp.Or(a.firstSkip, a.firstCopy) }
 
 // absences describes the records that lack the field of the ith rule.
 func (a *Audit) absences(i int) (warnings []string) {
@@ -199,61 +147,46 @@ func (a *Audit) absences(i int) (warnings []string) {
 	return warnings
 }
 
-// judgeCopies describes the originals that remain in a topic.
-func (a *Audit) judgeCopies(m *Masker) (refusals, warnings []string) {
-	var kept []string
+// judgeCopies adds the originals that remain in a topic to the findings, or returns them as reasons to refuse it.
+func (a *Audit) judgeCopies(m *Masker, f *Findings) (refusals []string) {
+	var kept, omissions []string
 	for _, at := range m.places {
 		for i := range m.rules {
 			rule := &m.rules[i]
-			c := cmp.Or(at.copies[rule], &copies{})
-			extent := a.frequency(at, rule, c)
+			c := at.copies[rule]
+			if c == nil {
+				continue
+			}
+			extent := c.frequency(at, rule)
 			finding := fmt.Sprintf("%s of topic %s repeats the originals of %q %s: ", at, m.opts.Topic, rule.Name, extent)
 			switch {
 			case extent != "" && rule.Edit:
-				warnings = append(warnings, finding+"fields does not hide them, so use mask if they are personal")
-			case extent != "":
-				refusals = append(refusals, finding+remedy(at, rule))
+				f.Warnings = append(f.Warnings, finding+"fields does not hide them, so use mask if they are personal")
+			case extent != "" && (!a.Skip || c.hasShortNumbers()):
+				refusals = append(refusals, finding+remedy(at))
 			case rule.Edit && c.addresses.n > 0:
-				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.all.n), "record")))
-			case rule.Edit || c.telling.n == 0:
-			case c.telling.n > 1 && 10*c.telling.n >= m.record:
-				// These copies may be coincidences, but the rest would no longer be the topic's traffic.
-				refusals = append(refusals, fmt.Sprintf("%s has a copy of %q in %s, which are too many to omit without --skip-unmaskable: %s",
-					at, rule.Name, share(c, m), remedy(at, rule)))
-			default:
-				warnings = append(warnings, fmt.Sprintf("masking omits %s, because %s has a copy of %q: %s",
-					share(c, m), at, rule.Name, remedy(at, rule)))
+				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.all.n), "record")))
+			case !rule.Edit && c.omitted.n > 0:
+				omissions = append(omissions, fmt.Sprintf("masking omits %d of %s of topic %s, because %s has a copy of %q: %s",
+					c.omitted.n, text.Plural(int(m.record), "record"), m.opts.Topic, at, rule.Name, remedy(at)))
 			}
 		}
 	}
 	if len(kept) > 0 {
-		warnings = append(warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
+		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
-	return refusals, warnings
-}
 
-// share says how many of a masker's records have the copies.
-func share(c *copies, m *Masker) string {
-	return fmt.Sprintf("%d of %s of topic %s", c.telling.n, text.Plural(int(m.record), "record"), m.opts.Topic)
-}
-
-// frequency says how often a place repeats the originals of a rule, or returns "" if that can be a coincidence.
-func (a *Audit) frequency(at *place, rule *activeRule, c *copies) string {
-	records := max(min(rule.searched.n, cmp.Or(at.records.n, rule.searched.n)), c.all.n)
-	if c.isFrequent(records) {
-		return fmt.Sprintf("in %d of %d records", c.all.n, records)
+	switch {
+	case a.Skip:
+		f.Notes = append(f.Notes, omissions...)
+	case len(omissions) > 0 && m.omitted.n > 1 && 10*m.omitted.n >= m.record:
+		// These copies may be coincidences, but the rest would no longer be the topic's traffic.
+		refusals = append(append(refusals, fmt.Sprintf("%d of %d records of topic %s are too many to omit without --skip-unmaskable",
+			m.omitted.n, m.record, m.opts.Topic)), omissions...)
+	default:
+		f.Warnings = append(f.Warnings, omissions...)
 	}
-	recurring := 0
-	for hash := range at.words {
-		if a.words[ruleWord{rule.index, hash}] {
-			recurring++
-		}
-	}
-	// Cities and surnames share some words, but not most.
-	if recurring >= minSample && 2*recurring > len(at.words) {
-		return fmt.Sprintf("from other records, in %d of %d distinct values", recurring, len(at.words))
-	}
-	return ""
+	return refusals
 }
 
 // unmasked lists the paths with data that is passed on unchanged.

@@ -11,14 +11,36 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
 )
 
-// judged surveys records of the form VALUE[|KEY], and returns all that the audit says.
-func judged(m *Masker, records []string) string {
-	a := &Audit{Survey: true, Maskers: []*Masker{m}}
-	for _, text := range records {
+// audited gives records of the form VALUE[|KEY] to an audit with the masker, and returns the positions of the omitted ones.
+func audited(a *Audit, m *Masker, records []string) (omitted []int, err error) {
+	a.Maskers = append(a.Maskers, m)
+	for n, text := range records {
 		value, key, _ := strings.Cut(text, "|")
-		if _, err := a.Apply(m, &capture.Record{Key: expand(key), Value: expand(value)}); err != nil {
-			return "refused: " + err.Error()
+		keep, err := a.Apply(m, &capture.Record{Key: expand(key), Value: expand(value)})
+		if err != nil {
+			return nil, err
 		}
+		if !keep {
+			omitted = append(omitted, n)
+		}
+	}
+	return omitted, nil
+}
+
+// surveyed makes the first two passes, of which m makes the survey.
+func surveyed(m *Masker, skip bool, records []string) (a *Audit, omitted []int, err error) {
+	a = &Audit{Pass: Survey, Skip: skip, Index: Index{}}
+	if _, err = audited(&Audit{Pass: Collect, Skip: skip, Index: a.Index}, New(m.opts), records); err == nil {
+		omitted, err = audited(a, m, records)
+	}
+	return a, omitted, err
+}
+
+// judged returns all that an audit says of the records.
+func judged(m *Masker, records []string) string {
+	a, _, err := surveyed(m, false, records)
+	if err != nil {
+		return "refused: " + err.Error()
 	}
 	f, err := a.Judge()
 	if err != nil {
@@ -35,8 +57,8 @@ func numbered(first, n int, record string) (records []string) {
 	return records
 }
 
-func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
-	people := numbered(0, 100, `{"a":"Real#","b":"Washington"}`)
+func TestVerdictsOfAnAudit(t *testing.T) {
+	people := numbered(0, 100, `{"a":"Real#","b":"City#"}`)
 	inserts := numbered(0, 50, `{"before":null,"after":{"a":"Real#"},"source":{"a":"db"}}`)
 	changes := append(numbered(0, 10, `{"before":{"a":"Real#"},"after":null,"source":{"a":"db"}}`), inserts...)
 	for name, c := range map[string]struct {
@@ -49,14 +71,16 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 		"an optional path": {"value.c?", people, `^refused: no captured record has`, `^warnings .no captured record has`},
 		"undecodable":      {"", append(numbered(0, 1, "Real"), people...), `^refused: .*not a JSON`, `leaves 1 of 101 records`},
 		"embedded":         {"value.a.b", []string{`{"a":{"b":1}}`, `{"a":"[Real]"}`}, `^refused: .*inside a string`, `missing in 1 of 2`},
-		"renamed": {"", append(numbered(0, 2, `{"who":"Real#"}|k`), people...),
+		"renamed": {"", append(numbered(100, 2, `{"who":"Real#"}|k`), people...),
 			`"value.a" is missing in 2 of 102 records.*: key, value.b, value.who$`, `missing in 2 of 102 records[^]]*\]; $`},
 		"optional": {"value.a?", append(numbered(0, 2, `{}`), people...), `^warnings \[\]`, ""},
 		"one coincidence": {"", append(numbered(0, 1, `{"a":"Washington","b":"Washington"}`), people...),
-			`omits 1 of 101 records .* value.b .* --allow-copies "value.a"`, `^warnings \[\]`},
+			`omits 1 of 101 records .* value.b .* --allow-copies "value.b"`, `^warnings \[\]`},
 		"a placeholder": {"", append(numbered(0, 30, `{"a":"Unknown","b":"Unknown"}`), people...), `^warnings \[\]`, ""},
 		"one common value": {"", append(numbered(0, 30, `{"a":"guest","b":"guest"}`), people...),
-			`^refused: .* 30 of 130 records .* too many to omit`, `^warnings \[\]`},
+			`^refused: 30 of 130 records .* too many to omit .* value.b has`, `^warnings \[\]`},
+		"a few in each field": {"", slices.Concat(numbered(0, 6, `{"a":"x","b":"Real#"}`), numbered(0, 6, `{"a":"x"}|Real#`),
+			numbered(0, 100, `{"a":"Real#","b":"x"}|k`)), `^refused: 12 of 112 records .* key has .* value.b has`, `^warnings \[\]`},
 		"a frequent copy": {"", append(numbered(0, 20, `{"a":"Real#","b":"Dr. Real#"}`), people...),
 			`^refused: value.b of topic t .* "value.a" in 20 of 120 records`, `^warnings .value.b .* in 20 of 120`},
 		"of a rare field": {"", append(numbered(0, 5, `{"a":"Real#"}|Real#`), numbered(0, 100, `{"a":null}|k`)...),
@@ -66,11 +90,11 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 		"equal by chance":   {"", numbered(4711, 10, "{\"a\":#}|\x00\x00\x12\x67"), `^warnings \[\]`, ""},
 		"two counters":      {"", append(numbered(1000, 50, `{"a":#}`), numbered(1000, 50, `{"a":1,"b":#}`)...), `^warnings \[\]`, ""},
 		"one address":       {"", append(numbered(0, 1, `{"a":"$","b":"to $"}`), people...), `^refused: .*value.b has a copy`, `coincidences: .* value.b`},
-		"in another record": {"", []string{`{"a":"$"}`, `{"a":"x","b":"/?u=Ada%40real.test&v"}`}, `^refused: value.b .* e-mail`, `^warnings \[\]`},
+		"in another record": {"", []string{`{"a":"$"}`, `{"a":"x","b":"/?u=Ada%40real.test&v"}`}, `^refused: .*value.b has a copy`, `^warnings \[\]`},
 		"another address":   {"", []string{`{"a":"$","b":"shop@real.test"}`}, `^warnings \[\]`, ""},
 		"change events":     {"value.before.a value.after.a", changes, `^warnings \[\]; unmasked in topic t: value.source.a$`, `^warnings \[\]`},
 		"only inserts":      {"value.before.a value.after.a", inserts, `^warnings ."value.before.a" replaces nothing`, ""},
-		"deleted rows":      {"value.after.a", changes, `^refused: value.before.a .* 10 of 10 distinct`, `^warnings \[\]`},
+		"deleted rows":      {"value.after.a", changes, `^refused: value.before.a .* from other records, in 10 of 10`, `^warnings \[\]`},
 		"IDs as names":      {"", numbered(1000, 3, `{"a":1,"m":{"Real#":{"n":1},"$":2}}`), `: value.m.\*, value.m.\*.n$`, `^warnings \[\]`},
 		"too many names":    {"", numbered(0, 2*maxChildren, `{"a":1,"b":1,"m":{"Real#":1}}`), `: value.b, value.m.\*$`, `^warnings \[\]`},
 	} {
@@ -89,7 +113,7 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 			if !regexp.MustCompile(want).MatchString(got) || strings.Contains(strings.ToLower(got), "real") {
 				t.Errorf("%s, edit %t: got %s", name, edit, got)
 			}
-			AllowCopies(o.Rules, []string{o.Rules[0].Name})
+			o.AllowCopies = []string{o.Rules[0].Name}
 			if allowed := judged(New(o), records); (strings.Contains(got, "copies") || strings.Contains(got, "repeats")) &&
 				!strings.HasPrefix(allowed, "warnings []") {
 				t.Errorf("%s, with copies allowed: got %s", name, allowed)
@@ -100,25 +124,74 @@ func TestAnAuditRefusesOnlyWhatIsNoCoincidence(t *testing.T) {
 
 // Every pass omits the same records, because a replay's length comes from the survey.
 func TestARecordWithARareCopyIsOmitted(t *testing.T) {
-	records := append([]string{`{"a":"Real","b":"Dr. Real"}`, `{"a":4711,"b":4711}`}, numbered(0, 100, `{"a":"Real#","b":"x"}`)...)
-	pass := func(a *Audit) (omitted []int) {
-		a.Maskers = []*Masker{masker(t, "value.a")}
-		for n, text := range records {
-			keep, err := a.Apply(a.Maskers[0], &capture.Record{Value: []byte(text)})
-			if err != nil {
-				t.Fatal(err)
+	long := strings.Repeat("one two three ", maxWords)
+	for _, c := range []struct {
+		original, record string
+		omitted          bool
+	}{
+		{"x", `{"a":"Real","b":"Dr. Real"}`, true},
+		{"x", `{"a":4711,"b":4711}`, false},
+		{"Kowalczyk", `{"b":"ask Kowalczyk, please"}`, true},
+		{"Kowalczyk", `{"b":"ask Kowalczyka"}`, false},
+		{"Kowalczyk", `{}|user_Kowalczyk`, true},
+		{"Kowalczyk", `{"b":{"Kowalczyk":1}}`, true},
+		{"Will", `{"b":"we will write to shop@real.test"}`, false},
+		{"Ada King", `{"b":["Ada","King","Ada Kingston"]}`, false},
+		{"Ada King", `{"b":"/find?q=Ada%20King"}`, true},
+		{"Zoë Ng", `{"b":"{\"by\":\"Zo\\u00eb Ng\"}"}`, true},
+		{"+1 (555) 123-4567", `{"b":"call +1 (555) 123-4567."}`, true},
+		{"4111111111111111", `{"b":4111111111111111}`, true},
+		{"4711", `{"b":4711}`, false},
+		{"张三丰", `{"b":"请联系张三丰处理"}`, true},
+		{long, `{"b":"re: ` + long + `"}`, true},
+		{"(a) ", `{"b":"a word"}`, false},
+	} {
+		// The copy is both before and after its original, at a place that most records have.
+		others := append(numbered(0, 100, `{"a":"Real#","b":"x"}|k`), numbered(1000, 100, `{"a":"x","b":{"#":1}}`)...)
+		records := slices.Concat([]string{c.record, `{"a":"` + c.original + `"}`, c.record}, others)
+		var want []int
+		if c.omitted {
+			want = []int{0, 2}
+		}
+		for _, skip := range []bool{false, true} {
+			survey, first, err := surveyed(masker(t, "value.a?"), skip, records)
+			later, laterErr := audited(&Audit{Pass: Deliver, Skip: skip, Index: survey.IndexToDeliver()}, masker(t, "value.a?"), records)
+			if err != nil || laterErr != nil || !slices.Equal(first, want) || !slices.Equal(later, want) {
+				t.Errorf("%+v, skip %t: the survey omits %v (%v), and a later pass %v (%v)", c, skip, first, err, later, laterErr)
 			}
-			if !keep {
-				omitted = append(omitted, n)
+			f, err := survey.Judge()
+			if said := fmt.Sprint(f, err); c.omitted != strings.Contains(said, "has a copy") || strings.Contains(said, "Kowalczyk") {
+				t.Errorf("%+v, skip %t: got %s", c, skip, said)
 			}
 		}
-		return omitted
 	}
-	survey := &Audit{Survey: true}
-	first := pass(survey)
-	_, err := survey.Judge()
-	if later := pass(&Audit{OmitCopies: survey.HasCopies()}); err != nil || !slices.Equal(first, []int{0}) || !slices.Equal(later, first) {
-		t.Errorf("the survey omits the records %v, and a later pass %v; %v", first, later, err)
+}
+
+// Surnames and cities share words. Allowing the city keeps the search in the other fields.
+func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
+	records := append(numbered(0, 100, `{"a":"Real#","b":{"city":"Real7"},"c":"x"}`), `{"a":"x","c":"for Real9"}`)
+	o := masker(t, "value.a").opts
+	for _, c := range []struct{ path, want string }{
+		{"other:value.b.city", `^refused: value.b.city .* --allow-copies "value.b.city"`},
+		{"value.b.city", `^warnings .masking omits 1 of 101 [^;]* value.c [^;]*"\];`},
+		{"t:value.b", `^warnings .masking omits 1 of 101 [^;]* value.c [^;]*"\];`},
+	} {
+		o.AllowCopies = []string{c.path}
+		m := New(o)
+		if got := judged(m, records); !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%s: got %s", c.path, got)
+		}
+		if err := CheckAllowCopies(o.AllowCopies, &Audit{Maskers: []*Masker{m}}); (err != nil) != strings.HasPrefix(c.path, "other") {
+			t.Errorf("%s: got %v", c.path, err)
+		}
+	}
+}
+
+// Omitting records does not remove short numbers, so skipping must not excuse a field that repeats them.
+func TestSkippingStillRefusesFrequentShortNumbers(t *testing.T) {
+	survey, _, err := surveyed(masker(t, "value.a"), true, numbered(4711, 10, `{"a":#}|#`))
+	if _, verdict := survey.Judge(); err != nil || verdict == nil {
+		t.Errorf("got %v and %v", err, verdict)
 	}
 }
 

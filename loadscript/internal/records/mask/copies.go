@@ -2,11 +2,13 @@ package mask
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"regexp"
+	"slices"
 	"unicode"
 	"unicode/utf8"
 )
@@ -41,7 +43,7 @@ func (o *original) isShortNumber() bool {
 func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) {
 	for _, f := range fields {
 		rule.kinds |= f.is()
-		if rule.AllowCopies || f.kind == kindBoolean || len(f.text) < minWholeCopy || bytes.Contains(replacement, f.text) ||
+		if rule.allowsCopies || f.kind == kindBoolean || len(f.text) < minWholeCopy || bytes.Contains(replacement, f.text) ||
 			(rule.Edit && len(m.originals) >= maxEdited) || placeholders.Match(f.text) {
 			continue
 		}
@@ -56,68 +58,125 @@ func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) 
 
 // copies counts the records in which one place has an original of one rule.
 type copies struct {
-	// telling counts only the originals that are no short numbers, and addresses only e-mail addresses.
-	all, telling, addresses tally
+	// own counts the originals of the same record, and others those of other records.
+	own, others recurrence
+	// omitted counts the originals that are no short numbers, and addresses the e-mail addresses.
+	omitted, addresses tally
+}
+
+// recurrence is the evidence that a place repeats originals.
+type recurrence struct {
+	// telling counts only the originals that are no short numbers.
+	all, telling tally
 	// distinct holds the hashes of the first minDistinct originals.
-	distinct map[uint64]bool
+	distinct []uint64
 }
 
 const minDistinct = 5
 
-var hashSeed = maphash.MakeSeed()
-
-// isFrequent reports whether the copies are no coincidence among that many records. One common value, such as "unknown",
-// can fill two unrelated fields in many records, but not in nearly all.
-func (c *copies) isFrequent(records int64) bool {
-	return (len(c.distinct) == minDistinct && 10*c.all.n >= records) || (c.telling.n > 1 && 10*c.telling.n >= 9*records)
+func (r *recurrence) add(record int64, o *original) {
+	r.telling.add(record, !o.isShortNumber())
+	if hash := maphash.Bytes(hashSeed, o.text); r.all.add(record, true) && len(r.distinct) < minDistinct && !slices.Contains(r.distinct, hash) {
+		r.distinct = append(r.distinct, hash)
+	}
 }
 
-// findCopies searches the unmasked fields of a record with the given size for its originals. It sets
-// m.copied if the record must not be passed on, and fails if that copy also ends the pass.
+// isFrequent reports whether the copies are no coincidence among that many records. One common value, such as "guest",
+// can fill two unrelated fields in many records, but not in nearly all.
+func (r *recurrence) isFrequent(records int64) bool {
+	return (len(r.distinct) == minDistinct && 10*r.all.n >= records) || (r.telling.n > 1 && 10*r.telling.n >= 9*records)
+}
+
+// frequency says how often the place repeats the originals of the rule, or returns "" if that can be a coincidence.
+func (c *copies) frequency(at *place, rule *activeRule) string {
+	// A record can have a copy of its own original only if it has both fields.
+	records := max(min(rule.searched.n, cmp.Or(at.records.n, rule.searched.n)), c.own.all.n)
+	if c.own.isFrequent(records) {
+		return fmt.Sprintf("in %d of %d records", c.own.all.n, records)
+	}
+	if records = max(at.records.n, c.others.all.n); at.records.n > 0 && c.others.isFrequent(records) {
+		return fmt.Sprintf("from other records, in %d of %d records", c.others.all.n, records)
+	}
+	return ""
+}
+
+// hasShortNumbers reports whether records with such a copy remain, as one alone is no reason to omit a record.
+func (c *copies) hasShortNumbers() bool { return c.own.all.n > c.own.telling.n }
+
+// findCopies searches the unmasked fields of a record with the given size for its originals and for those of the index.
+// It sets m.copied if the record must not be passed on, and fails if that copy also ends the pass.
 func (m *Masker) findCopies(size int64) error {
 	if int64(len(m.originals))*size > maxSearch {
 		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
 	}
 	for _, f := range m.left {
-		if len(f.text) < minWholeCopy || f.kind == kindBoolean {
+		f.at.records.add(m.record, f.kind != 0)
+		if len(f.text) < minWholeCopy || f.kind == kindBoolean || f.at.allowsCopies {
 			continue
 		}
-		plain := unescape(f.text)
-		var lower []byte
-		if bytes.IndexByte(plain, '@') > 0 {
-			lower = bytes.ToLower(plain)
-		}
-		for _, o := range m.originals {
-			if !hasCopy(f.text, o.text) && !hasCopy(plain, o.text) && !(o.address && hasCopy(lower, o.text)) {
-				continue
+		found, own := m.originalsIn(f.text)
+		for i, o := range found {
+			omits := !o.rule.Edit && !o.isShortNumber()
+			m.count(f.at, &o, i < own)
+			if m.omitted.add(m.record, omits) || (omits && o.address) {
+				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(f.at))
 			}
-			if !o.rule.Edit && !o.isShortNumber() && (m.copied == nil || o.address) {
-				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(f.at, o.rule))
-				if o.address || m.strict {
-					return m.copied
-				}
+			// An e-mail address is no coincidence, so the field probably has others, which no search can find.
+			if omits && o.address && !m.strict {
+				return m.copied
 			}
-			m.count(f.at, &o)
 		}
 	}
 	return nil
 }
 
-func (m *Masker) count(at *place, o *original) {
+// originalsIn returns the originals that data contains, until the next call. The first own ones are of the current record.
+func (m *Masker) originalsIn(data []byte) (found []original, own int) {
+	plain := unescape(data)
+	var lower []byte
+	if bytes.IndexByte(plain, '@') > 0 {
+		lower = bytes.ToLower(plain)
+	}
+	found = m.found[:0]
+	for _, o := range m.originals {
+		if hasCopy(data, o.text) || hasCopy(plain, o.text) || (o.address && hasCopy(lower, o.text)) {
+			found = append(found, o)
+		}
+	}
+	own = len(found)
+
+	if len(m.index) > 0 {
+		found = m.index.appendOriginals(found, m, data)
+		if len(plain) != len(data) {
+			found = m.index.appendOriginals(found, m, plain)
+		}
+		// Only e-mail addresses are the same in another case.
+		asWritten := len(found)
+		found = m.index.appendOriginals(found, m, lower)
+		found = found[:asWritten+len(slices.DeleteFunc(found[asWritten:], func(o original) bool { return !o.address }))]
+	}
+	m.found = found
+	return found, own
+}
+
+func (m *Masker) count(at *place, o *original, own bool) {
 	c := at.copies[o.rule]
 	if c == nil {
-		c = &copies{distinct: map[uint64]bool{}}
+		c = &copies{}
 		at.copies[o.rule] = c
 	}
-	if c.all.add(m.record, true) && len(c.distinct) < minDistinct {
-		c.distinct[maphash.Bytes(hashSeed, o.text)] = true
+	switch {
+	case own:
+		c.own.add(m.record, o)
+	case c.own.all.last != m.record:
+		c.others.add(m.record, o)
 	}
-	c.telling.add(m.record, !o.isShortNumber())
+	c.omitted.add(m.record, !o.isShortNumber())
 	c.addresses.add(m.record, o.address)
 }
 
-func remedy(at *place, rule *activeRule) string {
-	return fmt.Sprintf("mask %s too, or accept that with --allow-copies %q", at, rule.Name)
+func remedy(at *place) string {
+	return fmt.Sprintf("mask %s too, or keep it as it is with --allow-copies %q", at, at)
 }
 
 func hasCopy(data, text []byte) bool {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 	"unicode"
 )
 
@@ -32,10 +33,10 @@ type place struct {
 	parent   *place
 	name     string
 	children map[string]*place
-	// records counts the records with unmasked data here, and words samples the hashes of that data.
-	records tally
-	words   map[uint64]bool
-	copies  map[*activeRule]*copies
+	// records counts the records with unmasked data here.
+	records      tally
+	copies       map[*activeRule]*copies
+	allowsCopies bool
 }
 
 // The keys of a map can all differ. The names that exceed maxChildren become *, and maxPlaces limits a whole topic.
@@ -67,7 +68,8 @@ var idSyntax = regexp.MustCompile(`^\d+$|(\d.*){4}|.{100}`)
 
 // child returns the place of a member. A name that is data must not be printed, so it becomes *, and a field of the list.
 func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *place) {
-	isOriginal := len(name) >= minCopy && slices.ContainsFunc(m.originals, func(o original) bool { return bytes.Equal(o.text, name) })
+	isOriginal := len(name) >= minCopy &&
+		(m.index.has(name) || slices.ContainsFunc(m.originals, func(o original) bool { return bytes.Equal(o.text, name) }))
 	if parent != nil && !isOriginal && parent.children[string(name)] != nil {
 		return list, parent.children[string(name)]
 	}
@@ -89,9 +91,16 @@ func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *plac
 }
 
 func (m *Masker) newPlace(parent *place, name string) *place {
-	p := &place{parent: parent, name: name, children: map[string]*place{}, words: map[uint64]bool{}, copies: map[*activeRule]*copies{}}
+	p := &place{parent: parent, name: name, children: map[string]*place{}, copies: map[*activeRule]*copies{}}
+	p.allowsCopies = (parent != nil && parent.allowsCopies) ||
+		slices.ContainsFunc(m.opts.AllowCopies, func(path string) bool { return m.names(path, p) })
 	m.places = append(m.places, p)
 	return p
+}
+
+// names reports whether a path of the form [TOPIC:]PATH is that of a place.
+func (m *Masker) names(path string, at *place) bool {
+	return strings.TrimPrefix(path, m.opts.Topic+":") == at.String()
 }
 
 // appendFields appends the scalars of valid JSON that are neither null nor empty. c decoded the JSON, or is nil.

@@ -113,16 +113,15 @@ func TestARecordIsMaskedOrRefused(t *testing.T) {
 	for name, c := range maskCases {
 		header, value, _ := strings.Cut(c.header, "=")
 		r := capture.Record{Key: expand(c.key), Value: expand(c.value), Headers: []capture.Header{{Name: []byte(header), Value: expand(value)}}}
-		// An audit that skips records does so for any copy.
 		m := masker(t, cmp.Or(c.paths, "value.email"))
-		m.strict, m.search = true, true
+		m.strict, m.remembers, m.searches = true, true, true
 		err := m.apply(&r)
-		got, said := string(r.Key)+string(r.Value), fmt.Sprint(err)
+		got, said := string(r.Key)+string(r.Value), fmt.Sprint(cmp.Or(err, m.copied))
 		for _, h := range r.Headers {
 			got += string(h.Value)
 		}
 		if got != strings.ReplaceAll(c.want, "$", pseudonym) || !strings.Contains(said, cmp.Or(c.refusal, "<nil>")) || strings.Contains(said, "real") {
-			t.Errorf("%s: got %.200q, %v", name, got, err)
+			t.Errorf("%s: got %.200q, %s", name, got, said)
 		}
 	}
 }
@@ -224,8 +223,9 @@ func FuzzMasker(f *testing.F) {
 	m := masker(f, "key value.email?")
 	f.Fuzz(func(t *testing.T, key, value []byte, rule string) {
 		_, _ = ParseRules([]string{rule})
-		r := capture.Record{Key: key, Value: value}
-		keep, _ := (&Audit{Survey: true}).Apply(m, &r)
+		r, index := capture.Record{Key: key, Value: value}, Index{}
+		_, _ = (&Audit{Pass: Collect, Index: index}).Apply(m, new(r))
+		keep, _ := (&Audit{Pass: Survey, Index: index}).Apply(m, &r)
 		if keep && len(value) > 0 && m.codecs[capture.Value].Decode(&r) != nil {
 			t.Errorf("got %q", r.Value)
 		}

@@ -17,6 +17,8 @@ type Options struct {
 	Rules   []Rule
 	Secret  []byte
 	Resolve Resolver
+	// AllowCopies names the rules whose originals may remain anywhere, and the paths at which any original may remain.
+	AllowCopies []string
 	// DropsKey and DropsHeader say what the caller does not pass on, so that an original may remain there. DropsHeader can
 	// be nil.
 	DropsKey    bool
@@ -34,14 +36,20 @@ type Masker struct {
 	byPart  [capture.Parts][]*activeRule
 	headers []*activeRule
 
-	// strict refuses a record for any copy, and for an edit that it cannot get. search looks for copies at all.
-	strict, search bool
+	// strict refuses a record for an edit that it cannot get, and only omits one with a copy of an e-mail address.
+	// remembers keeps the originals of the current record, and searches looks for their copies and for those of index.
+	strict, remembers, searches bool
+	index                       Index
 	// record numbers the current record. originals holds what was replaced in it, and left what is passed on unchanged.
 	record    int64
 	originals []original
 	left      []field
 	// copied describes a copy of hidden data in the current record, or is nil.
-	copied error
+	copied  error
+	omitted tally
+	// words and found are buffers of the search.
+	words []word
+	found []original
 
 	// places holds the roots of the key, the value and the headers, and then their descendants as they appear.
 	places []*place
@@ -54,7 +62,8 @@ type Masker struct {
 
 type activeRule struct {
 	Rule
-	index int
+	index        int
+	allowsCopies bool
 	// These count the records in which the path found a value, missed a name, or ended at a null.
 	matches, misses, nulls tally
 	// searched counts the records with an original that is long enough to search for.
@@ -86,7 +95,7 @@ func New(o Options) *Masker {
 	m.newPlace(nil, "header")
 	var deferred []*activeRule
 	for i, r := range o.Rules {
-		m.rules[i] = activeRule{Rule: r, index: i}
+		m.rules[i] = activeRule{Rule: r, index: i, allowsCopies: slices.ContainsFunc(o.AllowCopies, r.isNamed)}
 		switch {
 		case !r.appliesTo(o.Topic):
 		case r.Header != "":
@@ -101,11 +110,14 @@ func New(o Options) *Masker {
 	return m
 }
 
-// apply masks a record, which is then valid until the next call. After an error, the record has no content.
+// apply masks a record, which is then valid until the next call. After an error or a copy, the record has no content.
 func (m *Masker) apply(r *capture.Record) error {
 	m.record, m.originals, m.left, m.copied = m.record+1, m.originals[:0], m.left[:0], nil
-	if err := m.mask(r); err != nil {
+	err := m.mask(r)
+	if err != nil || m.copied != nil {
 		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
+	}
+	if err != nil {
 		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
 	}
 	return nil
@@ -129,7 +141,7 @@ func (m *Masker) mask(r *capture.Record) (err error) {
 		}
 		rule.misses.add(m.record, rule.matches.last != m.record)
 	}
-	if !m.search {
+	if !m.searches {
 		return nil
 	}
 	for p := range capture.Parts {
@@ -163,7 +175,7 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (state partState, e
 		return m.maskUndecodable(r, p, err)
 	}
 	for i, rule := range rules {
-		if rule.Deferred && !m.search {
+		if rule.Deferred && !m.remembers {
 			break
 		}
 		if err := m.edit(c, rule); err != nil {
@@ -230,7 +242,7 @@ func (m *Masker) replace(rule *activeRule, c *Codec, dst, value []byte) []byte {
 		m.pseudonyms.start(text)
 		dst = m.pseudonyms.number(dst, numberSyntax.FindSubmatch(text))
 	}
-	if m.search {
+	if m.remembers {
 		m.remember(rule, m.appendFields(nil, c, value, nil, 0), dst[start:])
 	}
 	return dst
@@ -259,7 +271,7 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 			out = Text(constant)
 		}
 	}
-	if m.search {
+	if m.remembers {
 		forms := []field{{text: data, kind: kindText}}
 		if integer {
 			forms = append(forms, field{text: decimal(data), kind: kindNumber})

@@ -23,8 +23,6 @@ type Rule struct {
 
 	// Optional says that some records are expected to lack the field.
 	Optional bool
-	// AllowCopies accepts that an original remains elsewhere in its record.
-	AllowCopies bool
 	// Edit says that the rule hides nothing, so an Audit only warns of copies and of undecodable values.
 	Edit bool
 	// KeepsShape says that a pseudonym has letters, digits and punctuation where its original has them.
@@ -63,16 +61,14 @@ func ParseRules(texts []string) (rules []Rule, err error) {
 	return rules, nil
 }
 
-// IsNamed reports whether name is the rule's, with or without a question mark.
-func (r *Rule) IsNamed(name string) bool {
+// isNamed reports whether name is the rule's, with or without a question mark.
+func (r *Rule) isNamed(name string) bool {
 	return strings.TrimSuffix(name, "?") == strings.TrimSuffix(r.Name, "?")
 }
 
-// AllowCopies sets Rule.AllowCopies in the rules with the given names.
-func AllowCopies(rules []Rule, names []string) {
-	for i := range rules {
-		rules[i].AllowCopies = slices.ContainsFunc(names, rules[i].IsNamed)
-	}
+// Searches reports whether a rule hides data whose copies are not allowed, so that an Audit needs an Index.
+func Searches(rules []Rule, allowCopies []string) bool {
+	return slices.ContainsFunc(rules, func(r Rule) bool { return !r.Edit && !slices.ContainsFunc(allowCopies, r.isNamed) })
 }
 
 func (r *Rule) appliesTo(topic string) bool { return r.Topic == "" || r.Topic == topic }
