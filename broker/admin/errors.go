@@ -120,7 +120,8 @@ func (c *Client) advise(what string, err error) error {
 		return fmt.Errorf("%s: %w at %s (%w): only the broker's OS user may use the admin socket; run as that user, or connect with --bootstrap-server and --sasl-user",
 			what, ErrUnreachable, c.o.Via, err)
 	case c.o.Dial != nil && errors.As(err, &network):
-		return fmt.Errorf("%s: %w at %s (%w): is a broker running on this data directory?", what, ErrUnreachable, c.o.Via, err)
+		return fmt.Errorf("%s: %w at %s (%w): is a broker running on this data directory? If so, its log says what it waits for",
+			what, ErrUnreachable, c.o.Via, err)
 	case strings.Contains(text, "the beginning of an HTTP response"): // franz-go has no sentinel error for this
 		return fmt.Errorf("%s: %w at %s: that port speaks HTTP, like a broker's http.listeners; use the port of a Kafka listener, usually 9092",
 			what, ErrUnreachable, brokers)
