@@ -90,7 +90,7 @@ type Findings struct {
 
 // Judge returns the result of a survey. After an error, no record may be passed on.
 func (a *Audit) Judge() (f Findings, err error) {
-	var refusals []string
+	var found []copyFinding
 	for i, rule := range a.Maskers[0].rules {
 		var matches, misses, nulls int64
 		for _, m := range a.Maskers {
@@ -120,16 +120,48 @@ func (a *Audit) Judge() (f Findings, err error) {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("fields leaves %d of %s of topic %s unchanged, because %v",
 				m.unedited, text.Plural(int(m.record), "record"), m.opts.Topic, m.whyUnedited))
 		}
-		refusals = append(refusals, a.judgeCopies(m, &f)...)
+		found = append(found, a.judgeCopies(m, &f)...)
 		if slices.ContainsFunc(m.rules, func(r activeRule) bool { return !r.Edit }) {
 			f.Notes = append(f.Notes, m.unmasked())
 		}
 	}
-	const listed = 10
-	if len(refusals) > 0 {
-		return f, errors.New(strings.Join(refusals[:min(len(refusals), listed)], "; "))
+	return f, a.refusal(found)
+}
+
+// copyFinding describes the copies of one rule's originals at one place.
+type copyFinding struct {
+	topic, text string
+	at          *place
+	refuses     bool
+}
+
+// refusal returns an error if a finding refuses. The remedy covers all findings, so that the user needs only one more try.
+func (a *Audit) refusal(found []copyFinding) error {
+	const listed = 5
+	var texts []string
+	var places []*place
+	topic := ""
+	for _, c := range found {
+		if c.refuses {
+			topic, texts, places = cmp.Or(topic, c.topic), append(texts, c.text), append(places, c.at)
+		}
 	}
-	return f, nil
+	if len(texts) == 0 {
+		return nil
+	}
+	for _, c := range found {
+		if !c.refuses {
+			texts, places = append(texts, c.text), append(places, c.at)
+		}
+	}
+	if len(texts) > listed {
+		texts = append(texts[:listed], fmt.Sprintf("and %d more", len(texts)-listed))
+	}
+	message := strings.Join(texts, "; ") + ": " + remedy(topic, places...)
+	if !a.Skip {
+		message += "; --skip-unmaskable omits such records"
+	}
+	return errors.New(message)
 }
 
 // WhyOmitted says why the pass has omitted a record. It must have done so.
@@ -147,8 +179,10 @@ func (a *Audit) absences(i int) (warnings []string) {
 	return warnings
 }
 
-// judgeCopies adds the originals that remain in a topic to the findings, or returns them as reasons to refuse it.
-func (a *Audit) judgeCopies(m *Masker, f *Findings) (refusals []string) {
+// judgeCopies returns the copies of hidden data in a topic, and adds to f what the user must know if none of them refuses.
+func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
+	// Copies may be coincidences, but without that many records the rest would no longer be the topic's traffic.
+	tooMany := m.omitted.n > 1 && 10*m.omitted.n >= m.record
 	var kept, omissions []string
 	for _, at := range m.places {
 		for i := range m.rules {
@@ -158,35 +192,31 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (refusals []string) {
 				continue
 			}
 			extent := c.frequency(at, rule)
-			finding := fmt.Sprintf("%s of topic %s repeats the originals of %q %s: ", at, m.opts.Topic, rule.Name, extent)
+			repeats := fmt.Sprintf("%s of topic %s repeats the originals of %q %s", at, m.opts.Topic, rule.Name, extent)
 			switch {
 			case extent != "" && rule.Edit:
-				f.Warnings = append(f.Warnings, finding+"fields does not hide them, so use mask if they are personal")
+				f.Warnings = append(f.Warnings, repeats+": fields does not hide them, so use mask if they are personal")
 			case extent != "" && (!a.Skip || c.hasShortNumbers()):
-				refusals = append(refusals, finding+remedy(at))
+				found = append(found, copyFinding{m.opts.Topic, repeats, at, true})
 			case rule.Edit && c.addresses.n > 0:
 				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.all.n), "record")))
 			case !rule.Edit && c.omitted.n > 0:
-				omissions = append(omissions, fmt.Sprintf("masking omits %d of %s of topic %s, because %s has a copy of %q: %s",
-					c.omitted.n, text.Plural(int(m.record), "record"), m.opts.Topic, at, rule.Name, remedy(at)))
+				share := fmt.Sprintf("%d of %s of topic %s", c.omitted.n, text.Plural(int(m.record), "record"), m.opts.Topic)
+				cause := fmt.Sprintf("%s has a copy of %q", at, rule.Name)
+				found = append(found, copyFinding{m.opts.Topic, cause + " in " + share, at, tooMany && !a.Skip})
+				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", share, cause, remedy(m.opts.Topic, at)))
 			}
 		}
 	}
 	if len(kept) > 0 {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
-
-	switch {
-	case a.Skip:
+	if a.Skip { // The user has asked for the omissions.
 		f.Notes = append(f.Notes, omissions...)
-	case len(omissions) > 0 && m.omitted.n > 1 && 10*m.omitted.n >= m.record:
-		// These copies may be coincidences, but the rest would no longer be the topic's traffic.
-		refusals = append(append(refusals, fmt.Sprintf("%d of %d records of topic %s are too many to omit without --skip-unmaskable",
-			m.omitted.n, m.record, m.opts.Topic)), omissions...)
-	default:
+	} else {
 		f.Warnings = append(f.Warnings, omissions...)
 	}
-	return refusals
+	return found
 }
 
 // unmasked lists the paths with data that is passed on unchanged.

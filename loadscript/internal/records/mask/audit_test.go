@@ -78,9 +78,13 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 			`omits 1 of 101 records .* value.b .* --allow-copies "value.b"`, `^warnings \[\]`},
 		"a placeholder": {"", append(numbered(0, 30, `{"a":"Unknown","b":"Unknown"}`), people...), `^warnings \[\]`, ""},
 		"one common value": {"", append(numbered(0, 30, `{"a":"guest","b":"guest"}`), people...),
-			`^refused: 30 of 130 records .* too many to omit .* value.b has`, `^warnings \[\]`},
+			`^refused: value.b has .* 30 of 130 records .* mask t:value.b too.* --skip-unmaskable`, `^warnings \[\]`},
 		"a few in each field": {"", slices.Concat(numbered(0, 6, `{"a":"x","b":"Real#"}`), numbered(0, 6, `{"a":"x"}|Real#`),
-			numbered(0, 100, `{"a":"Real#","b":"x"}|k`)), `^refused: 12 of 112 records .* key has .* value.b has`, `^warnings \[\]`},
+			numbered(0, 100, `{"a":"Real#","b":"x"}|k`)), `^refused: key has .* --allow-copies "key" --allow-copies "value.b"`, `^warnings \[\]`},
+		"a frequent and a rare copy": {"", append(numbered(0, 1, `{"a":"x","b":"Real#"}`), numbered(0, 100, `{"a":"Real#","b":"x"}|Real#`)...),
+			`^refused: key .* --allow-copies "key" --allow-copies "value.b"`, `^warnings .key`},
+		"in capitals":     {"", numbered(0, 9, `{"a":"Real#","b":"REAL#"}`), `^refused: value.b`, `^warnings .value.b`},
+		"as keys of maps": {"", numbered(0, 9, `{"a":"Real name #","m":{"Real name #":1}}`), `^refused: .* mask t:value.m={} too`, `^warnings .value.m`},
 		"a frequent copy": {"", append(numbered(0, 20, `{"a":"Real#","b":"Dr. Real#"}`), people...),
 			`^refused: value.b of topic t .* "value.a" in 20 of 120 records`, `^warnings .value.b .* in 20 of 120`},
 		"of a rare field": {"", append(numbered(0, 5, `{"a":"Real#"}|Real#`), numbered(0, 100, `{"a":null}|k`)...),
@@ -135,7 +139,7 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"Kowalczyk", `{"b":"ask Kowalczyka"}`, false},
 		{"Kowalczyk", `{}|user_Kowalczyk`, true},
 		{"Kowalczyk", `{"b":{"Kowalczyk":1}}`, true},
-		{"Will", `{"b":"we will write to shop@real.test"}`, false},
+		{"Иванов", `{"b":"ИВАНОВ"}`, true},
 		{"Ada King", `{"b":["Ada","King","Ada Kingston"]}`, false},
 		{"Ada King", `{"b":"/find?q=Ada%20King"}`, true},
 		{"Zoë Ng", `{"b":"{\"by\":\"Zo\\u00eb Ng\"}"}`, true},
@@ -164,6 +168,13 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 				t.Errorf("%+v, skip %t: got %s", c, skip, said)
 			}
 		}
+	}
+}
+
+func TestABinaryOriginalIsFoundInAnotherRecord(t *testing.T) {
+	const id, other = "\xff\x01A\x90\x91\x92\x93\x94\x95", "\xfe\x01A\x90\x91\x92\x93\x94\x95"
+	if _, omitted, err := surveyed(masker(t, "key"), false, []string{id + "|k", other + "|k", "{}|" + id}); !slices.Equal(omitted, []int{0}) {
+		t.Errorf("omitted %v; %v", omitted, err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"hash/maphash"
 	"regexp"
 	"slices"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -28,10 +29,12 @@ var placeholders = regexp.MustCompile(`(?i)^(none|null|unknown|undefined|anonymo
 
 // original is a text that a rule has replaced in the current record.
 type original struct {
-	// text is in lower case if it is an e-mail address.
+	// text is in lower case, unless it is binary.
 	text    []byte
 	rule    *activeRule
 	address bool
+	// capitals says that the text had some.
+	capitals bool
 }
 
 // isShortNumber reports whether the original, such as an amount, often equals other data by chance.
@@ -47,9 +50,10 @@ func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) 
 			(rule.Edit && len(m.originals) >= maxEdited) || placeholders.Match(f.text) {
 			continue
 		}
-		o := original{bytes.Clone(f.text), rule, isAddress(f.text)}
-		if o.address {
+		o := original{text: bytes.Clone(f.text), rule: rule, address: isAddress(f.text)}
+		if utf8.Valid(o.text) {
 			o.text = bytes.ToLower(o.text)
+			o.capitals = !bytes.Equal(o.text, f.text)
 		}
 		m.originals = append(m.originals, o)
 		rule.searched.add(m.record, true)
@@ -119,7 +123,7 @@ func (m *Masker) findCopies(size int64) error {
 			omits := !o.rule.Edit && !o.isShortNumber()
 			m.count(f.at, &o, i < own)
 			if m.omitted.add(m.record, omits) || (omits && o.address) {
-				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(f.at))
+				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(m.opts.Topic, f.at))
 			}
 			// An e-mail address is no coincidence, so the field probably has others, which no search can find.
 			if omits && o.address && !m.strict {
@@ -132,28 +136,22 @@ func (m *Masker) findCopies(size int64) error {
 
 // originalsIn returns the originals that data contains, until the next call. The first own ones are of the current record.
 func (m *Masker) originalsIn(data []byte) (found []original, own int) {
-	plain := unescape(data)
-	var lower []byte
-	if bytes.IndexByte(plain, '@') > 0 {
-		lower = bytes.ToLower(plain)
+	forms := append(make([][]byte, 0, 3), bytes.ToLower(data))
+	if plain := unescape(data); len(plain) != len(data) {
+		forms = append(forms, bytes.ToLower(plain))
+	}
+	if !utf8.Valid(data) {
+		forms = append(forms, data)
 	}
 	found = m.found[:0]
 	for _, o := range m.originals {
-		if hasCopy(data, o.text) || hasCopy(plain, o.text) || (o.address && hasCopy(lower, o.text)) {
+		if slices.ContainsFunc(forms, func(form []byte) bool { return hasCopy(form, o.text) }) {
 			found = append(found, o)
 		}
 	}
 	own = len(found)
-
-	if len(m.index) > 0 {
-		found = m.index.appendOriginals(found, m, data)
-		if len(plain) != len(data) {
-			found = m.index.appendOriginals(found, m, plain)
-		}
-		// Only e-mail addresses are the same in another case.
-		asWritten := len(found)
-		found = m.index.appendOriginals(found, m, lower)
-		found = found[:asWritten+len(slices.DeleteFunc(found[asWritten:], func(o original) bool { return !o.address }))]
+	for _, form := range forms {
+		found = m.index.appendOriginals(found, m, form)
 	}
 	m.found = found
 	return found, own
@@ -175,8 +173,22 @@ func (m *Masker) count(at *place, o *original, own bool) {
 	c.addresses.add(m.record, o.address)
 }
 
-func remedy(at *place) string {
-	return fmt.Sprintf("mask %s too, or keep it as it is with --allow-copies %q", at, at)
+// remedy says what to do about the copies at some places, of which the first is in the topic.
+func remedy(topic string, places ...*place) string {
+	rule := topic + ":" + places[0].String()
+	if places[0].name == "*" { // A mask does not reach the keys of a map.
+		rule = fmt.Sprintf("%s:%s={}", topic, places[0].parent)
+	}
+	var flags []string
+	for _, at := range places {
+		if flag := fmt.Sprintf("--allow-copies %q", at); !slices.Contains(flags, flag) {
+			flags = append(flags, flag)
+		}
+	}
+	if len(flags) == 1 {
+		return fmt.Sprintf("mask %s too, or keep it as it is with %s", rule, flags[0])
+	}
+	return fmt.Sprintf("mask those fields too, as in %s, or keep them as they are with %s", rule, strings.Join(flags, " "))
 }
 
 func hasCopy(data, text []byte) bool {

@@ -68,8 +68,7 @@ var idSyntax = regexp.MustCompile(`^\d+$|(\d.*){4}|.{100}`)
 
 // child returns the place of a member. A name that is data must not be printed, so it becomes *, and a field of the list.
 func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *place) {
-	isOriginal := len(name) >= minCopy &&
-		(m.index.has(name) || slices.ContainsFunc(m.originals, func(o original) bool { return bytes.Equal(o.text, name) }))
+	isOriginal := len(name) >= minCopy && m.isOriginal(name)
 	if parent != nil && !isOriginal && parent.children[string(name)] != nil {
 		return list, parent.children[string(name)]
 	}
@@ -88,6 +87,14 @@ func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *plac
 		list = append(list, field{at: at, text: name})
 	}
 	return list, at
+}
+
+// isOriginal reports whether the name of a member is an original. The field customer is no copy of the value "Customer".
+func (m *Masker) isOriginal(name []byte) bool {
+	lower := bytes.ToLower(name)
+	equal := func(o original) bool { return bytes.Equal(o.text, lower) && o.capitals != bytes.Equal(name, lower) }
+	indexed, _ := m.index.find(m, lower)
+	return equal(indexed) || slices.ContainsFunc(m.originals, equal)
 }
 
 func (m *Masker) newPlace(parent *place, name string) *place {

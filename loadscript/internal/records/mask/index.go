@@ -18,9 +18,10 @@ type Index map[uint64]uint64
 // the bits from ruleShift on hold the position of its rule, from 1.
 const (
 	// maxWords is the number of words by which a longer original is found.
-	maxWords   = 16
-	addressBit = 1 << maxWords
-	ruleShift  = maxWords + 1
+	maxWords    = 16
+	addressBit  = 1 << maxWords
+	capitalsBit = addressBit << 1
+	ruleShift   = maxWords + 2
 )
 
 // maxEntries limits an Index to about 1 GiB. An original takes at most two.
@@ -49,6 +50,9 @@ func (x Index) add(m *Masker) error {
 		if o.address {
 			entry |= addressBit
 		}
+		if o.capitals {
+			entry |= capitalsBit
+		}
 		if whole := hashWords(o.text, words); x[whole]>>ruleShift == 0 {
 			x[whole] |= entry
 		}
@@ -58,6 +62,9 @@ func (x Index) add(m *Masker) error {
 
 // appendOriginals appends the originals that data has as whole words.
 func (x Index) appendOriginals(list []original, m *Masker, data []byte) []original {
+	if len(x) == 0 {
+		return list
+	}
 	m.words = appendWords(m.words[:0], data)
 	for i := range m.words {
 		rest := m.words[i:]
@@ -66,16 +73,22 @@ func (x Index) appendOriginals(list []original, m *Masker, data []byte) []origin
 			if lengths&1 == 0 {
 				continue
 			}
-			if entry := x[hashWords(data, rest[:n])]; entry>>ruleShift != 0 {
-				list = append(list, original{data[rest[0].start:rest[n-1].end], &m.rules[entry>>ruleShift-1], entry&addressBit != 0})
+			if o, ok := x.find(m, data[rest[0].start:rest[n-1].end]); ok {
+				list = append(list, o)
 			}
 		}
 	}
 	return list
 }
 
-// has reports whether text is an original.
-func (x Index) has(text []byte) bool { return x[maphash.Bytes(hashSeed, text)]>>ruleShift != 0 }
+// find returns the original with the given text in lower case.
+func (x Index) find(m *Masker, text []byte) (original, bool) {
+	entry := x[maphash.Bytes(hashSeed, text)]
+	if entry>>ruleShift == 0 {
+		return original{}, false
+	}
+	return original{text, &m.rules[entry>>ruleShift-1], entry&addressBit != 0, entry&capitalsBit != 0}, true
+}
 
 // word is the position of a run of letters and digits.
 type word struct{ start, end int }
@@ -85,7 +98,11 @@ func hashWords(text []byte, words []word) uint64 {
 }
 
 // appendWords appends the words of a text. In a script that has no spaces after names, each letter is a word.
+// Binary data is one word.
 func appendWords(words []word, text []byte) []word {
+	if !utf8.Valid(text) {
+		return append(words, word{0, len(text)})
+	}
 	inWord := false
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
