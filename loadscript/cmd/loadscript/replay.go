@@ -118,7 +118,8 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 		if err != nil {
 			return err
 		}
-		if sources[flow] = source; flow.Masks() {
+		sources[flow] = source
+		if flow.Masks() {
 			masked = append(masked, flow)
 		}
 	}

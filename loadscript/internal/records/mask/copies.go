@@ -80,7 +80,8 @@ const minDistinct = 5
 
 func (r *recurrence) add(record int64, o *original) {
 	r.telling.add(record, !o.isShortNumber())
-	if hash := maphash.Bytes(hashSeed, o.text); r.all.add(record, true) && len(r.distinct) < minDistinct && !slices.Contains(r.distinct, hash) {
+	first, hash := r.all.add(record, true), maphash.Bytes(hashSeed, o.text)
+	if first && len(r.distinct) < minDistinct && !slices.Contains(r.distinct, hash) {
 		r.distinct = append(r.distinct, hash)
 	}
 }
@@ -98,7 +99,8 @@ func (c *copies) frequency(at *place, rule *activeRule) string {
 	if c.own.isFrequent(records) {
 		return fmt.Sprintf("in %d of %d records", c.own.all.n, records)
 	}
-	if records = max(at.records.n, c.others.all.n); at.records.n > 0 && c.others.isFrequent(records) {
+	records = max(at.records.n, c.others.all.n)
+	if at.records.n > 0 && c.others.isFrequent(records) {
 		return fmt.Sprintf("from other records, in %d of %d records", c.others.all.n, records)
 	}
 	return ""
@@ -122,7 +124,8 @@ func (m *Masker) findCopies(size int64) error {
 		for i, o := range found {
 			omits := !o.rule.Edit && !o.isShortNumber()
 			m.count(f.at, &o, i < own)
-			if m.omitted.add(m.record, omits) || (omits && o.address) {
+			first := m.omitted.add(m.record, omits)
+			if first || (omits && o.address) {
 				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(m.opts.Topic, f.at))
 			}
 			// An e-mail address is no coincidence, so the field probably has others, which no search can find.
