@@ -140,6 +140,8 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"Kowalczyk", `{"b":"ask Kowalczyka"}`, false},
 		{"Kowalczyk", `{}|user_Kowalczyk`, true},
 		{"Kowalczyk", `{"b":{"Kowalczyk":1}}`, true},
+		{"jsmith", `{"b":{"jsmith":1}}`, true},
+		{"Price", `{"b":{"price":1}}`, false},
 		{"Иванов", `{"b":"ИВАНОВ"}`, true},
 		{"Ada King", `{"b":["Ada","King","Ada Kingston"]}`, false},
 		{"Ada King", `{"b":"/find?q=Ada%20King"}`, true},

@@ -68,7 +68,9 @@ var idSyntax = regexp.MustCompile(`^\d+$|(\d.*){4}|.{100}`)
 
 // child returns the place of a member. A name that is data must not be printed, so it becomes *, and a field of the list.
 func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *place) {
-	isOriginal := len(name) >= minCopy && m.isOriginal(name)
+	// A short name at the top of a document is a field's, even if some original equals it.
+	nested := parent != nil && parent.parent != nil
+	isOriginal := (len(name) >= minCopy || (nested && len(name) >= minWholeCopy)) && m.isOriginal(name)
 	if parent != nil && !isOriginal && parent.children[string(name)] != nil {
 		return list, parent.children[string(name)]
 	}
