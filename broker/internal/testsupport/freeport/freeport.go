@@ -2,7 +2,9 @@
 package freeport
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"net"
 	"testing"
 )
 
@@ -25,4 +27,22 @@ func Find(t testing.TB, n int) (ports []int) {
 		}
 	}
 	return ports
+}
+
+// reserve takes the UDP port of the same number as a lock. loadscript's clusters choose from the same range and honour
+// that lock, whereas their listeners could share a TCP port that is only bound.
+func reserve(port int) (release func(), err error) {
+	lock, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port))
+	if err != nil {
+		return nil, err
+	}
+	releaseTCP, err := reserveTCP(port)
+	if err != nil {
+		_ = lock.Close()
+		return nil, err
+	}
+	return func() {
+		releaseTCP()
+		_ = lock.Close()
+	}, nil
 }

@@ -16,6 +16,9 @@ func TestPortsStayReserved(t *testing.T) {
 		if _, err := reserve(port); !errors.Is(err, syscall.EADDRINUSE) {
 			t.Errorf("before run %d the port was not reserved: %v", run, err)
 		}
+		if _, err := net.ListenPacket("udp", address); !errors.Is(err, syscall.EADDRINUSE) {
+			t.Errorf("before run %d loadscript could take the port: %v", run, err)
+		}
 		if c, err := net.Dial("tcp", address); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("before run %d the port accepted a connection: %v, %v", run, c, err)
 		}

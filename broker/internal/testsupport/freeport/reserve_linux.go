@@ -2,9 +2,9 @@ package freeport
 
 import "syscall"
 
-// reserve binds a socket to the port without listening, which fails if the port is already bound. It sets SO_REUSEADDR
-// only afterwards, so that listeners, which also set it, can share the port but another reserve cannot.
-func reserve(port int) (release func(), err error) {
+// reserveTCP binds a socket to the port without listening, which fails if the port is already bound. It sets SO_REUSEADDR
+// only afterwards, so that listeners, which also set it, can share the port but another reservation cannot.
+func reserveTCP(port int) (release func(), err error) {
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
