@@ -51,9 +51,10 @@ func Size[T any](quick, nightly T) T {
 	return quick
 }
 
-// Sample is Size for the number of rounds of a random test. A short run gets a quarter.
+// Sample is Size for the number of rounds of a random test. A short run gets a quarter, and so does one with
+// TEST_SAMPLE, which skips no test.
 func Sample(quick, nightly int) int {
-	if Short() {
+	if Short() || (os.Getenv("TEST_SAMPLE") != "" && !Nightly()) {
 		return max(quick/4, 1)
 	}
 	return Size(quick, nightly)
