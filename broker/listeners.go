@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/base/memory"
+	"github.com/streambus/streambus/broker/internal/base/sockets"
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/security/certs"
@@ -69,7 +70,19 @@ func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time)
 		}
 		d.certificates = append(d.certificates, x)
 	}
-	return errors.Join(d.bind(slog.New(slog.DiscardHandler)), d.close())
+	return d.probe()
+}
+
+// probe checks that all listeners can be bound, and leaves their ports free.
+func (d *listeners) probe() error {
+	for _, l := range d.configured {
+		ln, err := d.listen(l)
+		if err != nil {
+			return err
+		}
+		defer sockets.CloseProbe(ln)
+	}
+	return nil
 }
 
 // certificate returns a listener's certificate, or nil.

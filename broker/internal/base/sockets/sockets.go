@@ -36,6 +36,15 @@ func (b Buffers) Listen(address string) (net.Listener, error) {
 	return config.Listen(context.Background(), "tcp", address)
 }
 
+// CloseProbe closes a listener from Listen that never accepted, and frees its port at once. Close alone does not: a child
+// that another goroutine is starting shares the socket until it executes its program.
+func CloseProbe(ln net.Listener) {
+	if raw, err := ln.(*net.TCPListener).SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) }) // Only Linux supports this.
+	}
+	_ = ln.Close() // It holds no data.
+}
+
 // Dial opens a connection with the sizes.
 func (b Buffers) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{Control: b.control}).DialContext(ctx, "tcp", address)
