@@ -51,12 +51,10 @@ func Size[T any](quick, nightly T) T {
 	return quick
 }
 
-// sampled reports whether this is a short run, or one with TEST_SAMPLE, which takes the same samples but skips no test.
-func sampled() bool { return Short() || (os.Getenv("TEST_SAMPLE") != "" && !Nightly()) }
-
-// Sample is Size for the number of rounds of a random test. A sampled run gets a quarter.
+// Sample is Size for the number of rounds of a random test. A short run gets a quarter, and so does one with
+// TEST_SAMPLE, which skips no test.
 func Sample(quick, nightly int) int {
-	if sampled() {
+	if Short() || (os.Getenv("TEST_SAMPLE") != "" && !Nightly()) {
 		return max(quick/4, 1)
 	}
 	return Size(quick, nightly)
@@ -70,10 +68,10 @@ func Rounds(quick, nightly int) int {
 	return Sample(quick, nightly)
 }
 
-// Stride is the step of a test that repeats itself for each operation of a history. A sampled run and the per-commit race
+// Stride is the step of a test that repeats itself for each operation of a history. A short run and the per-commit race
 // run take a sample, since `make test FULL=1` covers every operation.
 func Stride() int64 {
-	if sampled() || Race && !Nightly() {
+	if Short() || Race && !Nightly() {
 		return 5
 	}
 	return 1
