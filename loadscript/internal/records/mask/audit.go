@@ -196,12 +196,12 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 			switch {
 			case extent != "" && rule.Edit:
 				f.Warnings = append(f.Warnings, repeats+": fields does not hide them, so use mask if they are personal")
-			case extent != "" && (!a.Skip || c.hasShortNumbers()):
+			case extent != "" && !a.Skip:
 				found = append(found, copyFinding{m.opts.Topic, repeats, at, true})
 			case rule.Edit && c.addresses.n > 0:
-				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.all.n), "record")))
-			case !rule.Edit && c.omitted.n > 0:
-				share := fmt.Sprintf("%d of %s of topic %s", c.omitted.n, text.Plural(int(m.record), "record"), m.opts.Topic)
+				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.n), "record")))
+			case !rule.Edit:
+				share := fmt.Sprintf("%d of %s of topic %s", c.all.n, text.Plural(int(m.record), "record"), m.opts.Topic)
 				cause := fmt.Sprintf("%s has a copy of %q", at, rule.Name)
 				found = append(found, copyFinding{m.opts.Topic, cause + " in " + share, at, tooMany && !a.Skip})
 				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", share, cause, remedy(m.opts.Topic, at)))

@@ -92,8 +92,11 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 			`^refused: key .* 5 of 5 records`, `^warnings .key`},
 		"of one customer":   {"", numbered(0, 2, `{"a":"Real"}|Real`), `^refused: key`, `^warnings .key`},
 		"of a short number": {"", numbered(4711, 10, `{"a":#}|#`), `^refused: key`, `^warnings .key`},
-		"equal by chance":   {"", numbered(4711, 10, "{\"a\":#}|\x00\x00\x12\x67"), `^warnings \[\]`, ""},
-		"two counters":      {"", append(numbered(1000, 50, `{"a":#}`), numbered(1000, 50, `{"a":1,"b":#}`)...), `^warnings \[\]`, ""},
+		"of one number":     {"", numbered(4711, 10, "{\"a\":#}|\x00\x00\x12\x67"), `^refused: key .* --allow-copies "key"`, `^warnings \[\]`},
+		"a foreign key": {"", append(numbered(100_000, 50, `{"a":#}`), numbered(100_000, 50, `{"a":1,"b":#}`)...),
+			`^refused: value.b .* from other records, in 50 of 50 .* --allow-copies "value.b"`, `^warnings \[\]`},
+		"digits of other data": {"", numbered(2000, 50, `{"a":#,"b":["#-01-09T10:00:00Z","0a1b2c3d-#-4abc-8def-0a1b2c3d4e5f",52.#]}`),
+			`^warnings \[\]`, ""},
 		"one address":       {"", append(numbered(0, 1, `{"a":"$","b":"to $"}`), people...), `^refused: .*value.b has a copy`, `coincidences: .* value.b`},
 		"in another record": {"", []string{`{"a":"$"}`, `{"a":"x","b":"/?u=Ada%40real.test&v"}`}, `^refused: .*value.b has a copy`, `^warnings \[\]`},
 		"another address":   {"", []string{`{"a":"$","b":"shop@real.test"}`}, `^warnings \[\]`, ""},
@@ -135,12 +138,13 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		omitted          bool
 	}{
 		{"x", `{"a":"Real","b":"Dr. Real"}`, true},
-		{"x", `{"a":4711,"b":4711}`, false},
+		{"x", `{"a":4711,"b":4711}`, true},
 		{"Kowalczyk", `{"b":"ask Kowalczyk, please"}`, true},
 		{"Kowalczyk", `{"b":"ask Kowalczyka"}`, false},
 		{"Kowalczyk", `{}|user_Kowalczyk`, true},
 		{"Kowalczyk", `{"b":{"Kowalczyk":1}}`, true},
 		{"jsmith", `{"b":{"jsmith":1}}`, true},
+		{"john.smith", `{"john.smith":1}`, true},
 		{"Price", `{"b":{"price":1}}`, false},
 		{"Иванов", `{"b":"ИВАНОВ"}`, true},
 		{"Ada King", `{"b":["Ada","King","Ada Kingston"]}`, false},
@@ -148,13 +152,18 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"Zoë Ng", `{"b":"{\"by\":\"Zo\\u00eb Ng\"}"}`, true},
 		{"+1 (555) 123-4567", `{"b":"call +1 (555) 123-4567."}`, true},
 		{"4111111111111111", `{"b":4111111111111111}`, true},
-		{"4711", `{"b":4711}`, false},
+		{"4711", `{"b":4711}`, true},
+		{"-4711", `{"b":-4711}`, true},
+		{"4711", `{"b":"/v1/users/4711/orders/9"}`, true},
+		{"4711", `{"b":{"4711":{"n":1}}}`, true},
+		{"4711", `{"b":[47110,0.4711,"A4711"]}`, false},
+		{"471", `{"b":471}`, false},
 		{"张三丰", `{"b":"请联系张三丰处理"}`, true},
 		{long, `{"b":"re: ` + long + `"}`, true},
 		{"(a) ", `{"b":"a word"}`, false},
 	} {
 		// The copy is both before and after its original, at a place that most records have.
-		others := append(numbered(0, 100, `{"a":"Real#","b":"x"}|k`), numbered(1000, 100, `{"a":"x","b":{"#":1}}`)...)
+		others := append(numbered(0, 100, `{"a":"Real#","b":"x"}|k`), numbered(1000, 100, `{"a":"x","b":{"#":1},"#":1}`)...)
 		records := slices.Concat([]string{c.record, `{"a":"` + c.original + `"}`, c.record}, others)
 		var want []int
 		if c.omitted {
@@ -201,11 +210,37 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 	}
 }
 
-// Omitting records does not remove short numbers, so skipping must not excuse a field that repeats them.
-func TestSkippingStillRefusesFrequentShortNumbers(t *testing.T) {
-	survey, _, err := surveyed(masker(t, "value.a"), true, numbered(4711, 10, `{"a":#}|#`))
-	if _, verdict := survey.Judge(); err != nil || verdict == nil {
-		t.Errorf("got %v and %v", err, verdict)
+// A user's ID is masked in its own topic, and the orders refer to it.
+func TestAnIDIsFoundInAnotherTopic(t *testing.T) {
+	records := map[string][]string{"users": numbered(100_000, 50, `{"id":#}`), "orders": numbered(100_020, 50, `{"user_id":#}`)}
+	for _, c := range []struct {
+		paths, allowed string
+		skip           bool
+		want           string
+	}{
+		{"users:value.id", "", false, `^30 omitted: value.user_id of topic orders .* mask orders:value.user_id too`},
+		{"users:value.id", "", true, `^30 omitted: <nil>$`},
+		{"users:value.id", "orders:value.user_id", false, `^0 omitted: <nil>$`},
+		{"users:value.id orders:value.user_id", "", false, `^0 omitted: <nil>$`},
+	} {
+		o, index := masker(t, c.paths).opts, Index{}
+		o.AllowCopies = strings.Fields(c.allowed)
+		var a *Audit
+		var omitted []int
+		for _, pass := range []Pass{Collect, Survey} {
+			a, omitted = &Audit{Pass: pass, Skip: c.skip, Index: index}, nil
+			for _, o.Topic = range []string{"orders", "users"} {
+				positions, err := audited(a, New(o), records[o.Topic])
+				if err != nil {
+					t.Fatal(err)
+				}
+				omitted = append(omitted, positions...)
+			}
+		}
+		_, err := a.Judge()
+		if got := fmt.Sprintf("%d omitted: %v", len(omitted), err); !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%+v: got %s", c, got)
+		}
 	}
 }
 

@@ -37,9 +37,11 @@ type original struct {
 	capitals bool
 }
 
-// isShortNumber reports whether the original, such as an amount, often equals other data by chance.
-func (o *original) isShortNumber() bool {
-	return len(o.text) < minCopy && !bytes.ContainsFunc(o.text, unicode.IsLetter)
+// isPartOf reports whether the original is short, and only some digits of a number, a time or a UUID. The year of every
+// date equals the ID of some user.
+func (o *original) isPartOf(text []byte) bool {
+	return len(o.text) < min(minCopy, len(bytes.TrimPrefix(text, []byte("-")))) &&
+		(numberSyntax.Match(text) || uuidSyntax.Match(text) || timeLayout(text) != "")
 }
 
 // remember adds the fields that a rule has replaced to the originals.
@@ -64,14 +66,13 @@ func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) 
 type copies struct {
 	// own counts the originals of the same record, and others those of other records.
 	own, others recurrence
-	// omitted counts the originals that are no short numbers, and addresses the e-mail addresses.
-	omitted, addresses tally
+	// all counts both, and addresses the e-mail addresses.
+	all, addresses tally
 }
 
 // recurrence is the evidence that a place repeats originals.
 type recurrence struct {
-	// telling counts only the originals that are no short numbers.
-	all, telling tally
+	tally
 	// distinct holds the hashes of the first minDistinct originals.
 	distinct []uint64
 }
@@ -79,8 +80,7 @@ type recurrence struct {
 const minDistinct = 5
 
 func (r *recurrence) add(record int64, o *original) {
-	r.telling.add(record, !o.isShortNumber())
-	first, hash := r.all.add(record, true), maphash.Bytes(hashSeed, o.text)
+	first, hash := r.tally.add(record, true), maphash.Bytes(hashSeed, o.text)
 	if first && len(r.distinct) < minDistinct && !slices.Contains(r.distinct, hash) {
 		r.distinct = append(r.distinct, hash)
 	}
@@ -89,25 +89,22 @@ func (r *recurrence) add(record int64, o *original) {
 // isFrequent reports whether the copies are no coincidence among that many records. One common value, such as "guest",
 // can fill two unrelated fields in many records, but not in nearly all.
 func (r *recurrence) isFrequent(records int64) bool {
-	return (len(r.distinct) == minDistinct && 10*r.all.n >= records) || (r.telling.n > 1 && 10*r.telling.n >= 9*records)
+	return (len(r.distinct) == minDistinct && 10*r.n >= records) || (r.n > 1 && 10*r.n >= 9*records)
 }
 
 // frequency says how often the place repeats the originals of the rule, or returns "" if that can be a coincidence.
 func (c *copies) frequency(at *place, rule *activeRule) string {
 	// A record can have a copy of its own original only if it has both fields.
-	records := max(min(rule.searched.n, cmp.Or(at.records.n, rule.searched.n)), c.own.all.n)
+	records := max(min(rule.searched.n, cmp.Or(at.records.n, rule.searched.n)), c.own.n)
 	if c.own.isFrequent(records) {
-		return fmt.Sprintf("in %d of %d records", c.own.all.n, records)
+		return fmt.Sprintf("in %d of %d records", c.own.n, records)
 	}
-	records = max(at.records.n, c.others.all.n)
+	records = max(at.records.n, c.others.n)
 	if at.records.n > 0 && c.others.isFrequent(records) {
-		return fmt.Sprintf("from other records, in %d of %d records", c.others.all.n, records)
+		return fmt.Sprintf("from other records, in %d of %d records", c.others.n, records)
 	}
 	return ""
 }
-
-// hasShortNumbers reports whether records with such a copy remain, as one alone is no reason to omit a record.
-func (c *copies) hasShortNumbers() bool { return c.own.all.n > c.own.telling.n }
 
 // findCopies searches the unmasked fields of a record with the given size for its originals and for those of the index.
 // It sets m.copied if the record must not be passed on, and fails if that copy also ends the pass.
@@ -122,7 +119,10 @@ func (m *Masker) findCopies(size int64) error {
 		}
 		found, own := m.originalsIn(f.text)
 		for i, o := range found {
-			omits := !o.rule.Edit && !o.isShortNumber()
+			if o.isPartOf(f.text) {
+				continue
+			}
+			omits := !o.rule.Edit
 			m.count(f.at, &o, i < own)
 			first := m.omitted.add(m.record, omits)
 			if first || (omits && o.address) {
@@ -169,10 +169,10 @@ func (m *Masker) count(at *place, o *original, own bool) {
 	switch {
 	case own:
 		c.own.add(m.record, o)
-	case c.own.all.last != m.record:
+	case c.own.last != m.record:
 		c.others.add(m.record, o)
 	}
-	c.omitted.add(m.record, !o.isShortNumber())
+	c.all.add(m.record, true)
 	c.addresses.add(m.record, o.address)
 }
 

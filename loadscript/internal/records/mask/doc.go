@@ -7,13 +7,13 @@
 // Invariants, for the rules that hide data:
 //
 //	M1  A record is passed on only if every rule was applied wherever the record has its field.
-//	M2  Unless copies are allowed, no record is passed on in which the search finds an original of any record, short
-//	    numbers apart. An Audit omits it, and fails if the copy is an e-mail address, or if such records are frequent.
+//	M2  Unless copies are allowed, no record is passed on in which the search finds an original of any record.
+//	    An Audit omits it, and fails if the copy is an e-mail address, or if such records are frequent.
 //	M3  A pseudonym depends only on the secret and the original, not on the topic, path or format, so joins survive.
 //	M4  No error quotes a record. The errors of decoders and encoders do, so they are never wrapped.
 //	M5  An Audit lists every path that stays unmasked, and counts the records that lack a rule's field.
 //
 // The package does not infer renamed fields, because an event that lacks an optional field looks the same. M5 leaves that
 // judgement to the user. Nor does it guess which copies are coincidences: a surname in the field city looks like a user
-// name in the field approver. M2 passes neither on until the user allows the field.
+// name in the field approver, and an amount like a user's ID. M2 passes none on until the user allows the field.
 package mask

@@ -32,7 +32,7 @@ var hashSeed = maphash.MakeSeed()
 // add indexes the originals of the record that m has just masked. It fails if the index is full.
 func (x Index) add(m *Masker) error {
 	for _, o := range m.originals {
-		if o.rule.Edit || o.isShortNumber() {
+		if o.rule.Edit {
 			continue
 		}
 		m.words = appendWords(m.words[:0], o.text)
