@@ -115,7 +115,7 @@ SEQUENTIAL := bench deploy docs internal scripts tools wire \
 	$(addprefix broker/internal/,console/search coordination/group/assign coordination/group/consumer) \
 	$(addprefix broker/internal/,coordination/group/record coordination/group/share coordination/share/window) \
 	$(addprefix broker/internal/,replicas/inflight replicas/topics/admit security/acl console/aclclient security/certs) \
-	$(addprefix broker/internal/,testsupport/freeport testsupport/harness tier/format recovery/restore) \
+	$(addprefix broker/internal/,testsupport/harness tier/format recovery/restore) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core digest diskmodel epochs erased index logdir logstate producer recovery seal txn volume watermark) \
 	loadscript/cmd $(addprefix loadscript/internal/,plan script ledger report evaluate output/compare output/sweep) \

@@ -5,16 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/streambus/streambus/internal/ports"
 	"github.com/streambus/streambus/internal/tempdir"
 	"github.com/streambus/streambus/loadscript/internal/cluster/proxy"
 )
@@ -55,7 +53,7 @@ type Options struct {
 type Cluster struct {
 	opts  Options
 	dir   *tempdir.Dir
-	ports reservation
+	ports ports.Reservation
 	nodes nodes
 	peers *proxy.Net // nil without Options.Links, or with one broker
 	dead  chan struct{}
@@ -117,8 +115,8 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	c.dir = dir
-	if c.ports, err = freePorts(portsPerNode * opts.Nodes); err == nil {
-		c.nodes, c.peers, err = prepare(ctx, &c.opts, dir.Path, c.ports.numbers)
+	if c.ports, err = ports.Reserve(portsPerNode * opts.Nodes); err == nil {
+		c.nodes, c.peers, err = prepare(ctx, &c.opts, dir.Path, c.ports.Numbers)
 	}
 	if err == nil {
 		err = c.launchAll(ctx)
@@ -174,43 +172,6 @@ func (c *Cluster) onCrash(p *process) {
 
 // portsPerNode counts the ports for clients, for peers, and for StreamBus's metrics or Kafka's quorum.
 const portsPerNode = 3
-
-// reservation holds a cluster's ports.
-type reservation struct {
-	numbers []int
-	held    []net.PacketConn // UDP sockets that mark the ports as taken, even while a broker is down
-}
-
-// freePorts reserves free loopback ports below the ephemeral range, so a restarted broker finds its port still free. It
-// also binds the UDP port of the same number, which no broker uses, to keep other clusters off it until close.
-func freePorts(n int) (found reservation, err error) {
-	for taken := 0; len(found.numbers) < n; {
-		port := 12_000 + rand.IntN(20_000)
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		held, err := net.ListenPacket("udp", addr)
-		if err == nil {
-			var l net.Listener
-			if l, err = net.Listen("tcp", addr); err == nil {
-				_ = l.Close()
-				found.numbers, found.held = append(found.numbers, port), append(found.held, held)
-				continue
-			}
-			_ = held.Close()
-		}
-		taken++
-		if taken == 100+n {
-			found.close()
-			return reservation{}, fmt.Errorf("cluster: finding a free port: %w", err)
-		}
-	}
-	return found, nil
-}
-
-func (r reservation) close() {
-	for _, c := range r.held {
-		_ = c.Close()
-	}
-}
 
 // Nodes lists the brokers in order of their ids.
 func (c *Cluster) Nodes() []Node {
@@ -287,7 +248,7 @@ func (c *Cluster) Stop() (forced bool) {
 		if c.peers != nil {
 			c.peers.Close()
 		}
-		c.ports.close()
+		c.ports.Release()
 		_ = c.dir.Remove() // no process uses it any more
 	})
 	return forced

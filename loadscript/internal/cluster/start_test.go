@@ -4,28 +4,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
-
-// The largest cluster needs 300 ports. Without reservation, random choices would collide within it and with another
-// cluster.
-func TestPortsAreDifferent(t *testing.T) {
-	var all []int
-	for range 2 {
-		found, err := freePorts(3 * maxNodes)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer found.close()
-		all = append(all, found.numbers...)
-	}
-	slices.Sort(all)
-	if n := len(slices.Compact(all)); n != 2*3*maxNodes {
-		t.Errorf("%d of %d ports are different", n, 2*3*maxNodes)
-	}
-}
 
 func TestWhatCannotBeStarted(t *testing.T) {
 	empty := t.TempDir()
