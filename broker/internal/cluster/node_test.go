@@ -67,6 +67,7 @@ type node struct {
 	loses     atomic.Bool // it drops the response to the next forwarded request
 
 	ignores atomic.Bool  // it ignores forwarded requests
+	unready atomic.Bool  // closes new connections at their greeting, which ignored counts too
 	ignored atomic.Int32 // how many
 }
 
@@ -215,6 +216,10 @@ func (n *node) serve(c net.Conn) {
 		var r wire.PeerRequest
 		if err := errors.Join(err, wire.Decode(&r, 0, body)); err != nil {
 			n.t.Error(err)
+			return
+		}
+		if r.Call == rpc.CallGreet && n.unready.Load() {
+			n.ignored.Add(1)
 			return
 		}
 		if n.hangs.Load() {

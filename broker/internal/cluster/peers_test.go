@@ -58,3 +58,35 @@ func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 	})
 	wg.Wait()
 }
+
+// A client with acks=0 never repeats a request, so its broker does, but only while the request is certainly unsent.
+func TestAnUnsentRequestIsProxiedAgain(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, 3)
+	startAll(nodes...)
+	defer stopAll(nodes...)
+	allVote(nodes)
+	controller := activeController(nodes)
+	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == controller })
+	asker, target := others[0], others[1]
+	asker.until("the target is there", fenced(target.id, false))
+	proxy := func() ([]byte, error) {
+		return asker.c.Peers.ProxyUnacknowledged(t.Context(), target.id, rpc.Caller{Principal: "User:a"}, []byte("write"))
+	}
+
+	target.unready.Store(true)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if got, err := proxy(); err != nil || string(got) != "User:a: write" {
+			t.Errorf("after failed connections: got %q, %v", got, err)
+		}
+	})
+	testenv.Eventually(t, "three connections have failed", func() bool { return target.ignored.Load() >= 3 })
+	target.unready.Store(false)
+	wg.Wait()
+
+	target.loses.Store(true)
+	if got, err := proxy(); !errors.Is(err, transport.ErrNoResponse) {
+		t.Errorf("a request that may have arrived was sent again: got %q, %v", got, err)
+	}
+}

@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,8 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-var dialTimeout = regexp.MustCompile(`listener=unix .* (greet the broker at|dial tcp) .*(deadline exceeded|i/o timeout)`)
 
 // Commands that connect through one broker's socket reach partitions and groups on other brokers.
 func TestSocketReachesOtherBrokers(t *testing.T) {
@@ -66,8 +63,6 @@ func TestSocketReachesOtherBrokers(t *testing.T) {
 		ends, err := adm.ListEndOffsets(ctx, "orders")
 		total := int64(0)
 		ends.Each(func(o kadm.ListedOffset) { total += o.Offset })
-		// On a starved machine, broker 1 can fail to connect to a leader in time. With acks=0, nobody sends that batch again.
-		unreached := dialTimeout.MatchString(c.Brokers[0].Logs.String())
-		return err == nil && (total == 3+3*silent || unreached)
+		return err == nil && total == 3+3*silent
 	})
 }

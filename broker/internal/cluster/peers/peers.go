@@ -23,6 +23,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/cluster/quorum"
 	"github.com/streambus/streambus/broker/internal/cluster/transport"
 	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
+	"github.com/streambus/streambus/internal/sleep"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -152,6 +153,25 @@ func (p *Peers) Proxy(ctx context.Context, id int32, caller rpc.Caller, request 
 		return nil, fmt.Errorf("%w: broker %d", decisions.ErrNotRegistered, id)
 	}
 	return p.pool.CallOnce(ctx, transport.TargetOf(b), p.request(rpc.CallServe, rpc.EncodeForward(caller, request)))
+}
+
+// redialTimeout limits the attempts of ProxyUnacknowledged. It is the default request.timeout.ms of Kafka's producers.
+const redialTimeout = 30 * time.Second
+
+// ProxyUnacknowledged is Proxy for a request whose client does not learn of a failure, and so never repeats it. It tries
+// again while the request is certainly unsent, unless the broker is fenced.
+func (p *Peers) ProxyUnacknowledged(ctx context.Context, id int32, caller rpc.Caller, request []byte) ([]byte, error) {
+	for start := time.Now(); ; {
+		response, err := p.Proxy(ctx, id, caller, request)
+		_, refused := errors.AsType[*transport.RemoteError](err)
+		if err == nil || refused || errors.Is(err, transport.ErrNoResponse) {
+			return response, err
+		}
+		b := p.o.Store.Image().Registered[id]
+		if b == nil || b.Fenced || time.Since(start) > redialTimeout || sleep.For(ctx, RetryBackoff) != nil {
+			return nil, err
+		}
+	}
 }
 
 // ProxyIdempotent is Proxy on a pooled connection, for a request that may arrive twice.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/cluster/meta"
+	"github.com/streambus/streambus/broker/internal/cluster/transport/rpc"
 	"github.com/streambus/streambus/broker/internal/server/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -38,15 +39,21 @@ type proxiedRequest struct {
 	caller caller
 	buffer *listen.RequestBuffer
 	to     int32
+	send   func(context.Context, int32, rpc.Caller, []byte) ([]byte, error)
 }
 
 // proxy passes a request to another broker. The request is sent when its response is awaited.
 func proxy(r *request, to int32) (listen.Pending, error) {
 	r.buffer.Retain()
-	p := &proxiedRequest{r.caller, r.buffer, to}
+	peers := r.s.Cluster.Peers
+	p := &proxiedRequest{r.caller, r.buffer, to, peers.Proxy}
+	if table[r.key].forwarding.pooled {
+		p.send = peers.ProxyIdempotent
+	}
 	// A request without a response finishes before the next read, as a local append would, because the client may
 	// disconnect at once.
 	if hasNoResponse(r) {
+		p.send = peers.ProxyUnacknowledged
 		return nil, p.Finish(r.ctx, new(listen.Out))
 	}
 	return p, nil
@@ -63,12 +70,7 @@ func (*proxiedRequest) Ready() bool { return false }
 // Finish implements listen.Pending. A failure closes the connection, as if it had been to the target broker.
 func (p *proxiedRequest) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.buffer.Release()
-	peers := p.caller.session.s.Cluster.Peers
-	send := peers.Proxy
-	if table[p.caller.key].forwarding.pooled {
-		send = peers.ProxyIdempotent
-	}
-	resp, err := send(ctx, p.to, p.caller.asForwarded(), p.buffer.Body)
+	resp, err := p.send(ctx, p.to, p.caller.asForwarded(), p.buffer.Body)
 	if err != nil {
 		return err
 	}
