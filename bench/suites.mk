@@ -27,9 +27,9 @@ benchmark: ## the storage, protocol, client and targets suites and a report, abo
 	@echo '== benchmarks: storage, protocol, client, targets, and a report'
 	@$(CHECK_SPACE)
 	$(MAKE) benchmark-storage
-	sleep 20; $(MAKE) benchmark-protocol # The pause keeps a suite's load out of the next preflight check.
+	$(MAKE) benchmark-protocol
 	$(MAKE) benchmark-client
-	sleep 20; $(MAKE) benchmark-targets
+	$(MAKE) benchmark-targets
 	$(MAKE) benchmark-report
 
 # STORAGE runs benchmarks of the engine as a suite: $(call STORAGE,name,regexp,flags and packages).
@@ -44,7 +44,7 @@ benchmark-storage: export FILL ?= 0
 benchmark-storage: ## the storage engine beside bare programs, and then benchmark-techniques, about 7 minutes; FULL=1 runs all cases, about 11; BENCHTIME=300ms COUNT=5 BENCH=regexp VOLUME=cloud FILL=1 RECORD=1 STREAMBUS_BENCH_GIB=1
 	@echo '== storage: appends and reads beside bare programs on the same disk'
 	@$(call STORAGE,storage,^BenchmarkStorage_(Write|Read|Sequential|Random|Recovery)$$,$(if $(FULL)$(value BENCH),,-short) -benchtime $(COUNT)x ./engine ./broker/internal/server/listen)
-	@$(if $(value BENCH),,sleep 20; $(if $(filter file,$(origin FILL)),unset FILL;) $(MAKE) --no-print-directory benchmark-techniques)
+	@$(if $(value BENCH),,$(if $(filter file,$(origin FILL)),unset FILL;) $(MAKE) --no-print-directory benchmark-techniques)
 
 .PHONY: benchmark-techniques
 benchmark-techniques: BENCHTIME ?= 150ms
@@ -161,7 +161,6 @@ benchmark-tls: TLS_PEERS = bin/peers -tls -round $(BENCHTIME) -count $(COUNT) $(
 benchmark-tls: build install-peers ## one broker and three replicas against Apache Kafka, with TLS on every listener, about 50 minutes; BENCHTIME=1s COUNT=3 MIB=3200 LOADS=stock,steady SETTLE=2.5s KAFKA_JARS=dir RECORD=1
 	@echo '== TLS: one broker each, and then clusters of three'
 	@$(KEPT) -name tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),3200) -loads $(LOADS) kafka
-	@sleep 20 # The pause keeps that load out of the next preflight check.
 	@$(KEPT) -name replicated-tls -exec -- $(TLS_PEERS) -mib $(or $(MIB),1024) -loads replicated kafka
 
 .PHONY: benchmark-scenarios

@@ -109,6 +109,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
+	checks.AwaitIdle(ctx)
 	c := describe(ctx, tmp, q.space)
 	c.set("command", strings.ReplaceAll(commandLine(q.command), checkout+"/", "$PWD/")) // so that it runs in any checkout
 	var kept bytes.Buffer

@@ -69,6 +69,24 @@ func TestPressure(t *testing.T) {
 	expect(t, s.pressure("memory"), true, Warning, unknown)
 }
 
+func TestAwaitIdleWaitsOnlyWhileThePressureFalls(t *testing.T) {
+	psi := func(avg string) string { return "some avg10=" + avg + " avg60=0.00 avg300=0.00 total=1" }
+	// Each case ends with the last reading that awaitIdle should see.
+	for _, readings := range [][]string{{"1"}, {"20", "30", "9", "4"}, {"40", "30", "20", "25"}, {"40", "40", "40"}} {
+		s := machine(t, map[string]string{"proc/pressure/io": psi(readings[0]), "proc/pressure/cpu": psi("2")})
+		pauses := 0
+		s.awaitIdle(func() error {
+			if pauses++; pauses == len(readings) {
+				return context.Canceled
+			}
+			return os.WriteFile(s.path("proc/pressure/io"), []byte(psi(readings[pauses])), 0o644)
+		})
+		if pauses != len(readings)-1 {
+			t.Errorf("%v: got %d pauses", readings, pauses)
+		}
+	}
+}
+
 func TestKernelSettings(t *testing.T) {
 	const clock, pages, maps = "sys/devices/system/clocksource/clocksource0/current_clocksource", "sys/kernel/mm/transparent_hugepage/enabled", "proc/sys/vm/max_map_count"
 	good := machine(t, map[string]string{clock: "tsc", pages: "always [madvise] never", maps: "1048576",

@@ -92,12 +92,43 @@ func shares(a, b procfs.CPUStat) (busy, steal float64, ok bool) {
 // pressure checks the kernel's pressure stall information (Documentation/accounting/psi.rst).
 func (s system) pressure(what string) Result {
 	r := newCheck("pressure: "+what, fmt.Sprintf("<= %.0f %% of the last 10 s", maxPressure))
+	stalled, ok := s.stalled(what)
+	if !ok {
+		return r
+	}
+	return r.judged(fmt.Sprintf("%.1f %%", stalled), stalled <= maxPressure,
+		"tasks are already stalling on "+what+": wait until the machine is idle (cat /proc/pressure/"+what+")")
+}
+
+// stalled returns the percentage of the last 10 s in which some task stalled. ok is false for a kernel without PSI.
+func (s system) stalled(what string) (percentage float64, ok bool) {
 	psi, err := readProc(s, func(fs procfs.FS) (procfs.PSIStats, error) { return fs.PSIStatsForResource(what) })
 	if err != nil || psi.Some == nil {
-		return r // a kernel without PSI
+		return 0, false
 	}
-	return r.judged(fmt.Sprintf("%.1f %%", psi.Some.Avg10), psi.Some.Avg10 <= maxPressure,
-		"tasks are already stalling on "+what+": wait until the machine is idle (cat /proc/pressure/"+what+")")
+	return psi.Some.Avg10, true
+}
+
+// AwaitIdle waits until the pressure of work that has just ended, such as a build, no longer fails a check. It returns
+// early if the pressure does not fall, because other work then still runs.
+func AwaitIdle(ctx context.Context) {
+	// The kernel updates its averages every 2 s. On an idle machine, each update lowers them by 18 %.
+	system{root: "/"}.awaitIdle(func() error { return sleep.For(ctx, 2500*time.Millisecond) })
+}
+
+func (s system) awaitIdle(pause func() error) {
+	// The first update can still raise the pressure, as it covers the end of the work.
+	for before, updates := 0.0, 0; ; updates++ {
+		now := 0.0
+		for _, what := range []string{"cpu", "memory", "io"} {
+			stalled, _ := s.stalled(what)
+			now = max(now, stalled)
+		}
+		if now <= maxPressure/2 || (updates > 1 && now >= before) || pause() != nil {
+			return
+		}
+		before = now
+	}
 }
 
 // cpuQuota checks that no cgroup throttles the process below the CPUs that it may run on.
