@@ -132,6 +132,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 type copyFinding struct {
 	topic, text string
 	at          *place
+	records     int64
 	refuses     bool
 }
 
@@ -141,6 +142,8 @@ func (a *Audit) refusal(found []copyFinding) error {
 	var texts []string
 	var places []*place
 	topic := ""
+	// The most frequent copy is the least likely to be a coincidence, so it is the example of a mask.
+	slices.SortStableFunc(found, func(a, b copyFinding) int { return cmp.Compare(b.records, a.records) })
 	for _, c := range found {
 		if c.refuses {
 			topic, texts, places = cmp.Or(topic, c.topic), append(texts, c.text), append(places, c.at)
@@ -197,13 +200,13 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 			case extent != "" && rule.Edit:
 				f.Warnings = append(f.Warnings, repeats+": fields does not hide them, so use mask if they are personal")
 			case extent != "" && !a.Skip:
-				found = append(found, copyFinding{m.opts.Topic, repeats, at, true})
+				found = append(found, copyFinding{m.opts.Topic, repeats, at, c.all.n, true})
 			case rule.Edit && c.addresses.n > 0:
 				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.n), "record")))
 			case !rule.Edit:
 				share := fmt.Sprintf("%d of %s of topic %s", c.all.n, text.Plural(int(m.record), "record"), m.opts.Topic)
 				cause := fmt.Sprintf("%s has a copy of %q", at, rule.Name)
-				found = append(found, copyFinding{m.opts.Topic, cause + " in " + share, at, tooMany && !a.Skip})
+				found = append(found, copyFinding{m.opts.Topic, cause + " in " + share, at, c.all.n, tooMany && !a.Skip})
 				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", share, cause, remedy(m.opts.Topic, at)))
 			}
 		}

@@ -78,14 +78,14 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 			`omits 1 of 101 records .* value.b .* --allow-copies "value.b"`, `^warnings \[\]`},
 		"a placeholder": {"", append(numbered(0, 30, `{"a":"Unknown","b":"Unknown"}`), people...), `^warnings \[\]`, ""},
 		"one common value": {"", append(numbered(0, 30, `{"a":"guest","b":"guest"}`), people...),
-			`^refused: value.b has .* 30 of 130 records .* mask t:value.b too.* --skip-unmaskable`, `^warnings \[\]`},
+			`^refused: value.b has .* 30 of 130 records .* mask "t:value.b" too.* --skip-unmaskable`, `^warnings \[\]`},
 		"a few in each field": {"", slices.Concat(numbered(0, 6, `{"a":"x","b":"Real#"}`), numbered(0, 6, `{"a":"x"}|Real#`),
 			numbered(0, 100, `{"a":"Real#","b":"x"}|k`)), `^refused: key has .* --allow-copies "key" --allow-copies "value.b"`, `^warnings \[\]`},
 		"a frequent and a rare copy": {"", append(numbered(0, 1, `{"a":"x","b":"Real#"}`), numbered(0, 100, `{"a":"Real#","b":"x"}|Real#`)...),
 			`^refused: key .* --allow-copies "key" --allow-copies "value.b"`, `^warnings .key`},
 		"in capitals": {"", numbered(0, 9, `{"a":"Real#","b":"REAL#"}`), `^refused: value.b`, `^warnings .value.b`},
 		"as keys of maps": {"", numbered(0, 9, `{"a":"Real name #","m":{"Real name #":1}}`),
-			`^refused: .* mask t:value.m={} too`, `^warnings .value.m`},
+			`^refused: .* mask "t:value.m={}" too`, `^warnings .value.m`},
 		"a frequent copy": {"", append(numbered(0, 20, `{"a":"Real#","b":"Dr. Real#"}`), people...),
 			`^refused: value.b of topic t .* "value.a" in 20 of 120 records`, `^warnings .value.b .* in 20 of 120`},
 		"of a rare field": {"", append(numbered(0, 5, `{"a":"Real#"}|Real#`), numbered(0, 100, `{"a":null}|k`)...),
@@ -95,8 +95,11 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 		"of one number":     {"", numbered(4711, 10, "{\"a\":#}|\x00\x00\x12\x67"), `^refused: key .* --allow-copies "key"`, `^warnings \[\]`},
 		"a foreign key": {"", append(numbered(100_000, 50, `{"a":#}`), numbered(100_000, 50, `{"a":1,"b":#}`)...),
 			`^refused: value.b .* from other records, in 50 of 50 .* --allow-copies "value.b"`, `^warnings \[\]`},
-		"digits of other data": {"", numbered(2000, 50, `{"a":#,"b":["#-01-09T10:00:00Z","0a1b2c3d-#-4abc-8def-0a1b2c3d4e5f",52.#]}`),
-			`^warnings \[\]`, ""},
+		"digits of other data": {"", numbered(2000, 50, `{"a":#,"b":["at #-01-09T10:00:00.#+#","0A1B2C3D-#-4abc-8def-0a1b2c3d4e5f",`+
+			`52.#,#.5,"03/04/#","Sat, 09 Jan # 10:00:00 GMT","Chrome/54.0.#.99"]}`), `^warnings \[\]`, ""},
+		"the constant itself": {`value.a="same"`, numbered(0, 9, `{"a":"same","b":"same"}`), `^warnings \[\]`, `^warnings`},
+		"the most frequent first": {"", slices.Concat(numbered(0, 20, `{"a":"Real#","b":"Real#","c":"Real#"}`),
+			numbered(20, 20, `{"a":"Real#","b":"x","c":"Real#"}`)), `^refused: value.c .* as in "t:value.c"`, `^warnings .value.b`},
 		"one address":       {"", append(numbered(0, 1, `{"a":"$","b":"to $"}`), people...), `^refused: .*value.b has a copy`, `coincidences: .* value.b`},
 		"in another record": {"", []string{`{"a":"$"}`, `{"a":"x","b":"/?u=Ada%40real.test&v"}`}, `^refused: .*value.b has a copy`, `^warnings \[\]`},
 		"another address":   {"", []string{`{"a":"$","b":"shop@real.test"}`}, `^warnings \[\]`, ""},
@@ -147,6 +150,9 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"john.smith", `{"john.smith":1}`, true},
 		{"Price", `{"b":{"price":1}}`, false},
 		{"Иванов", `{"b":"ИВАНОВ"}`, true},
+		{"Νίκος Παππάς", `{"b":"ΝΊΚΟΣ ΠΑΠΠΆΣ"}`, true},
+		{"İpek Işık", `{"b":"İPEK IŞIK"}`, true},
+		{"Weiß", `{"b":"WEISS"}`, true},
 		{"Ada King", `{"b":["Ada","King","Ada Kingston"]}`, false},
 		{"Ada King", `{"b":"/find?q=Ada%20King"}`, true},
 		{"Zoë Ng", `{"b":"{\"by\":\"Zo\\u00eb Ng\"}"}`, true},
@@ -157,6 +163,9 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"4711", `{"b":"/v1/users/4711/orders/9"}`, true},
 		{"4711", `{"b":{"4711":{"n":1}}}`, true},
 		{"4711", `{"b":[47110,0.4711,"A4711"]}`, false},
+		{"4711", `{"b":4711.0}`, true},
+		{"4711", `{"b":"2027-01-09 10:00:00 login 4711"}`, true},
+		{"12.50", `{"b":12.50}`, true},
 		{"471", `{"b":471}`, false},
 		{"张三丰", `{"b":"请联系张三丰处理"}`, true},
 		{long, `{"b":"re: ` + long + `"}`, true},
@@ -210,6 +219,15 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 	}
 }
 
+// The pseudonym of about one short number in a thousand contains that number.
+func TestEveryOriginalIsSearchedForWhateverItsPseudonym(t *testing.T) {
+	const n = 9000
+	records := append(numbered(1000, n, `{"a":#}`), numbered(1000, n, `{"b":#}`)...)
+	if _, omitted, err := surveyed(masker(t, "value.a?"), true, records); err != nil || len(omitted) != n {
+		t.Errorf("omitted %d of %d copies; %v", len(omitted), n, err)
+	}
+}
+
 // A user's ID is masked in its own topic, and the orders refer to it.
 func TestAnIDIsFoundInAnotherTopic(t *testing.T) {
 	records := map[string][]string{"users": numbered(100_000, 50, `{"id":#}`), "orders": numbered(100_020, 50, `{"user_id":#}`)}
@@ -218,7 +236,7 @@ func TestAnIDIsFoundInAnotherTopic(t *testing.T) {
 		skip           bool
 		want           string
 	}{
-		{"users:value.id", "", false, `^30 omitted: value.user_id of topic orders .* mask orders:value.user_id too`},
+		{"users:value.id", "", false, `^30 omitted: value.user_id of topic orders .* mask "orders:value.user_id" too`},
 		{"users:value.id", "", true, `^30 omitted: <nil>$`},
 		{"users:value.id", "orders:value.user_id", false, `^0 omitted: <nil>$`},
 		{"users:value.id orders:value.user_id", "", false, `^0 omitted: <nil>$`},

@@ -3,14 +3,12 @@ package mask
 import (
 	"bytes"
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -29,7 +27,7 @@ var placeholders = regexp.MustCompile(`(?i)^(none|null|unknown|undefined|anonymo
 
 // original is a text that a rule has replaced in the current record.
 type original struct {
-	// text is in lower case, unless it is binary.
+	// text is folded, unless it is binary.
 	text    []byte
 	rule    *activeRule
 	address bool
@@ -37,25 +35,21 @@ type original struct {
 	capitals bool
 }
 
-// isPartOf reports whether the original is short, and only some digits of a number, a time or a UUID. The year of every
-// date equals the ID of some user.
-func (o *original) isPartOf(text []byte) bool {
-	return len(o.text) < min(minCopy, len(bytes.TrimPrefix(text, []byte("-")))) &&
-		(numberSyntax.Match(text) || uuidSyntax.Match(text) || timeLayout(text) != "")
-}
+func (o original) isShort() bool { return len(o.text) < minCopy }
 
 // remember adds the fields that a rule has replaced to the originals.
 func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) {
 	for _, f := range fields {
 		rule.kinds |= f.is()
-		if rule.allowsCopies || f.kind == kindBoolean || len(f.text) < minWholeCopy || bytes.Contains(replacement, f.text) ||
+		// A constant that replaces an equal value hides nothing.
+		unchanged := rule.With != nil && bytes.Equal(bytes.Trim(replacement, `"`), f.text)
+		if rule.allowsCopies || f.kind == kindBoolean || len(f.text) < minWholeCopy || unchanged ||
 			(rule.Edit && len(m.originals) >= maxEdited) || placeholders.Match(f.text) {
 			continue
 		}
 		o := original{text: bytes.Clone(f.text), rule: rule, address: isAddress(f.text)}
 		if utf8.Valid(o.text) {
-			o.text = bytes.ToLower(o.text)
-			o.capitals = !bytes.Equal(o.text, f.text)
+			o.text, o.capitals = fold(o.text), hasCapitals(o.text)
 		}
 		m.originals = append(m.originals, o)
 		rule.searched.add(m.record, true)
@@ -119,9 +113,6 @@ func (m *Masker) findCopies(size int64) error {
 		}
 		found, own := m.originalsIn(f.text)
 		for i, o := range found {
-			if o.isPartOf(f.text) {
-				continue
-			}
 			omits := !o.rule.Edit
 			m.count(f.at, &o, i < own)
 			first := m.omitted.add(m.record, omits)
@@ -135,29 +126,6 @@ func (m *Masker) findCopies(size int64) error {
 		}
 	}
 	return nil
-}
-
-// originalsIn returns the originals that data contains, until the next call. The first own ones are of the current record.
-func (m *Masker) originalsIn(data []byte) (found []original, own int) {
-	forms := append(make([][]byte, 0, 3), bytes.ToLower(data))
-	if plain := unescape(data); len(plain) != len(data) {
-		forms = append(forms, bytes.ToLower(plain))
-	}
-	if !utf8.Valid(data) {
-		forms = append(forms, data)
-	}
-	found = m.found[:0]
-	for _, o := range m.originals {
-		if slices.ContainsFunc(forms, func(form []byte) bool { return hasCopy(form, o.text) }) {
-			found = append(found, o)
-		}
-	}
-	own = len(found)
-	for _, form := range forms {
-		found = m.index.appendOriginals(found, m, form)
-	}
-	m.found = found
-	return found, own
 }
 
 func (m *Masker) count(at *place, o *original, own bool) {
@@ -189,41 +157,7 @@ func remedy(topic string, places ...*place) string {
 		}
 	}
 	if len(flags) == 1 {
-		return fmt.Sprintf("mask %s too, or keep it as it is with %s", rule, flags[0])
+		return fmt.Sprintf("mask %q too, or, if that is a coincidence, keep it with %s", rule, flags[0])
 	}
-	return fmt.Sprintf("mask those fields too, as in %s, or keep them as they are with %s", rule, strings.Join(flags, " "))
-}
-
-func hasCopy(data, text []byte) bool {
-	if len(text) >= minCopy {
-		return bytes.Contains(data, text)
-	}
-	for from := 0; ; from++ {
-		i := bytes.Index(data[from:], text)
-		if i < 0 {
-			return false
-		}
-		from += i
-		before, _ := utf8.DecodeLastRune(data[:from])
-		after, _ := utf8.DecodeRune(data[from+len(text):])
-		if !unicode.In(before, unicode.L, unicode.N) && !unicode.In(after, unicode.L, unicode.N) {
-			return true
-		}
-	}
-}
-
-var escapeSyntax = regexp.MustCompile(`(\\u[[:xdigit:]]{4})+|\\["\\/bfnrt]|%[[:xdigit:]]{2}`)
-
-// unescape decodes the escape sequences of JSON and of URLs.
-func unescape(data []byte) []byte {
-	if !bytes.ContainsAny(data, `\%`) {
-		return data
-	}
-	return escapeSyntax.ReplaceAllFunc(data, func(escape []byte) []byte {
-		if escape[0] == '%' {
-			decoded, _ := hex.AppendDecode(nil, escape[1:]) // The digits are valid.
-			return decoded
-		}
-		return Text(fmt.Appendf(nil, `"%s"`, escape))
-	})
+	return fmt.Sprintf("mask each such field too, as in %q, or, if it is a coincidence, keep it with its flag: %s", rule, strings.Join(flags, " "))
 }

@@ -93,9 +93,9 @@ func (m *Masker) child(list []field, parent *place, name []byte) ([]field, *plac
 
 // isOriginal reports whether the name of a member is an original. The field customer is no copy of the value "Customer".
 func (m *Masker) isOriginal(name []byte) bool {
-	lower := bytes.ToLower(name)
-	equal := func(o original) bool { return bytes.Equal(o.text, lower) && o.capitals != bytes.Equal(name, lower) }
-	indexed, _ := m.index.find(m, lower)
+	folded := fold(name)
+	equal := func(o original) bool { return bytes.Equal(o.text, folded) && o.capitals == hasCapitals(name) }
+	indexed, _ := m.index.find(m, folded)
 	return equal(indexed) || slices.ContainsFunc(m.originals, equal)
 }
 

@@ -81,7 +81,7 @@ func (x Index) appendOriginals(list []original, m *Masker, data []byte) []origin
 	return list
 }
 
-// find returns the original with the given text in lower case.
+// find returns the original with the given folded text.
 func (x Index) find(m *Masker, text []byte) (original, bool) {
 	entry := x[maphash.Bytes(hashSeed, text)]
 	if entry>>ruleShift == 0 {
