@@ -132,8 +132,9 @@ func (a *Audit) Judge() (f Findings, err error) {
 type copyFinding struct {
 	topic, text string
 	at          *place
-	records     int64
-	refuses     bool
+	// share is the fraction of the records with the field that have a copy.
+	share   float64
+	refuses bool
 }
 
 // refusal returns an error if a finding refuses. The remedy covers all findings, so that the user needs only one more try.
@@ -143,7 +144,7 @@ func (a *Audit) refusal(found []copyFinding) error {
 	var places []*place
 	topic := ""
 	// The most frequent copy is the least likely to be a coincidence, so it is the example of a mask.
-	slices.SortStableFunc(found, func(a, b copyFinding) int { return cmp.Compare(b.records, a.records) })
+	slices.SortStableFunc(found, func(a, b copyFinding) int { return cmp.Compare(b.share, a.share) })
 	for _, c := range found {
 		if c.refuses {
 			topic, texts, places = cmp.Or(topic, c.topic), append(texts, c.text), append(places, c.at)
@@ -194,20 +195,20 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 			if c == nil {
 				continue
 			}
-			extent := c.frequency(at, rule)
+			extent, share := c.frequency(at, rule), float64(c.all.n)/float64(cmp.Or(at.records.n, m.record))
 			repeats := fmt.Sprintf("%s of topic %s repeats the originals of %q %s", at, m.opts.Topic, rule.Name, extent)
 			switch {
 			case extent != "" && rule.Edit:
 				f.Warnings = append(f.Warnings, repeats+": fields does not hide them, so use mask if they are personal")
 			case extent != "" && !a.Skip:
-				found = append(found, copyFinding{m.opts.Topic, repeats, at, c.all.n, true})
+				found = append(found, copyFinding{m.opts.Topic, repeats, at, share, true})
 			case rule.Edit && c.addresses.n > 0:
 				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.n), "record")))
 			case !rule.Edit:
-				share := fmt.Sprintf("%d of %s of topic %s", c.all.n, text.Plural(int(m.record), "record"), m.opts.Topic)
+				count := fmt.Sprintf("%d of %s of topic %s", c.all.n, text.Plural(int(m.record), "record"), m.opts.Topic)
 				cause := fmt.Sprintf("%s has a copy of %q", at, rule.Name)
-				found = append(found, copyFinding{m.opts.Topic, cause + " in " + share, at, c.all.n, tooMany && !a.Skip})
-				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", share, cause, remedy(m.opts.Topic, at)))
+				found = append(found, copyFinding{m.opts.Topic, cause + " in " + count, at, share, tooMany && !a.Skip})
+				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", count, cause, remedy(m.opts.Topic, at)))
 			}
 		}
 	}

@@ -79,7 +79,7 @@ func (c *Codec) format() schema.Type {
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
 
-// binary returns the bytes for which a string of the document can stand, or nil if they are the string's own. Protobuf
+// binary returns the bytes for which a string of the document can stand, or nil if it is only text. Protobuf
 // writes bytes in base64, and Avro with one character for each.
 func (c *Codec) binary(text []byte) (data []byte) {
 	if c == nil {
@@ -91,7 +91,7 @@ func (c *Codec) binary(text []byte) (data []byte) {
 			return data
 		}
 	case schema.Avro:
-		if utf8.RuneCount(text) == len(text) {
+		if utf8.RuneCount(text) == len(text) && !isBinaryInteger(text) {
 			return nil
 		}
 		for _, r := range string(text) {

@@ -121,7 +121,10 @@ func (m *Masker) appendFields(list []field, c *Codec, value []byte, at *place, d
 	case first == 't' || first == 'f':
 		f.kind = kindBoolean
 	case first == '"' || depth > maxDepth:
-		if data := c.binary(f.text); len(data) >= minCopy {
+		if data := c.binary(f.text); len(data) >= minWholeCopy {
+			if isBinaryInteger(data) {
+				list = append(list, field{at: at, text: decimal(data)})
+			}
 			if isText(data) {
 				f.text, data = data, f.text
 			}

@@ -55,9 +55,9 @@ func (m *Masker) search(list []original, forms [][]byte) (found []original, own 
 
 // compounds matches the values whose groups of digits mean nothing alone.
 var compounds = regexp.MustCompile(`\b(?:` + strings.Join([]string{
-	`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`,                                   // a UUID
-	`\d{4}-\d\d-\d\d(?:[t ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:[-+]\d\d:?\d\d)?)?`,    // ISO 8601
-	`\d\d?(?:/\d\d?/| (?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec) )\d{4}\b`, // other dates
+	`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`,                                              // a UUID
+	`(?:19|20)\d\d[-/]\d\d[-/]\d\d(?:[t ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:[-+]\d\d:?\d\d)?)?`, // ISO 8601
+	`\d\d?(?:/\d\d?/| (?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec) )(?:19|20)\d\d\b`,    // other dates
 	`\d+(?:\.\d+)+`, // a decimal or a version
 }, "|") + `)`)
 
