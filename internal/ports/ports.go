@@ -24,7 +24,10 @@ func Reserve(n int) (r Reservation, err error) {
 		release, err := reserve(port)
 		if err == nil {
 			r.Numbers, r.releases = append(r.Numbers, port), append(r.releases, release)
-		} else if taken++; taken == 100+n {
+			continue
+		}
+		taken++
+		if taken == 100+n {
 			r.Release()
 			return Reservation{}, fmt.Errorf("find a free port: %w", err)
 		}

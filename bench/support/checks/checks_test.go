@@ -76,7 +76,8 @@ func TestAwaitIdleWaitsOnlyWhileThePressureFalls(t *testing.T) {
 		s := machine(t, map[string]string{"proc/pressure/io": psi(readings[0]), "proc/pressure/cpu": psi("2")})
 		pauses := 0
 		s.awaitIdle(func() error {
-			if pauses++; pauses == len(readings) {
+			pauses++
+			if pauses == len(readings) {
 				return context.Canceled
 			}
 			return os.WriteFile(s.path("proc/pressure/io"), []byte(psi(readings[pauses])), 0o644)
