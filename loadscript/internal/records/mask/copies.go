@@ -35,8 +35,6 @@ type original struct {
 	capitals bool
 }
 
-func (o original) isShort() bool { return len(o.text) < minCopy }
-
 // remember adds the fields that a rule has replaced to the originals.
 func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) {
 	for _, f := range fields {

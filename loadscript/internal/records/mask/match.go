@@ -21,11 +21,11 @@ func (m *Masker) originalsIn(data []byte) (found []original, own int) {
 		forms = append(forms, data)
 	}
 	m.found, own = m.search(m.found[:0], forms)
-	if !slices.ContainsFunc(m.found, original.isShort) {
+	if !slices.ContainsFunc(m.found, original.isShortNumber) {
 		return m.found, own
 	}
 
-	// The year of every date equals the ID of some user, so a short original must also occur outside the compounds.
+	// The year of every date equals the ID of some user, so a short number must also occur outside the compounds.
 	for i, form := range forms {
 		forms[i] = compounds.ReplaceAllFunc(form, m.onlyIfOriginal)
 	}
@@ -34,9 +34,13 @@ func (m *Masker) originalsIn(data []byte) (found []original, own int) {
 	for _, o := range remaining {
 		outside[string(o.text)] = true
 	}
-	isPart := func(o original) bool { return o.isShort() && !outside[string(o.text)] }
+	isPart := func(o original) bool { return o.isShortNumber() && !outside[string(o.text)] }
 	own = len(slices.DeleteFunc(slices.Clone(m.found[:own]), isPart))
 	return slices.DeleteFunc(m.found, isPart), own
+}
+
+func (o original) isShortNumber() bool {
+	return len(o.text) < minCopy && !bytes.ContainsFunc(o.text, unicode.IsLetter)
 }
 
 // search appends the originals that any form of a field contains, those of the current record first.
