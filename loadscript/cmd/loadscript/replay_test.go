@@ -215,7 +215,7 @@ func TestAFrequentCopyIsPassedOnOnlyOnRequest(t *testing.T) {
 	c.expect(d.capture()+" --mask value.id --allow-copies key", plan.ExitPass, "unmasked in topic t: key")
 	c.expect(d.capture(), plan.ExitPass, "")
 	staging, command := stagingCluster(t, 1), d.run(`replay("c", speed = "max", fields = {"id": gen.name()})`)
-	staging.expect(command, plan.ExitScript, `--allow-copies "key"`)
+	staging.expect(command, plan.ExitScript, `--allow-copies "t:key"`)
 	staging.expect(command+" --allow-copies id --allow-copies di", plan.ExitConfig, "is not replaced")
 	staging.expect(command+" --allow-copies id", plan.ExitPass, "")
 	if got := staging.records(); len(got) != 2 || string(got[0].Key) != "o-4711" || bytes.Contains(got[0].Value, got[0].Key) {

@@ -71,7 +71,7 @@ func CheckAllowCopies(paths []string, surveys ...*Audit) error {
 	for _, path := range paths {
 		has := func(m *Masker) bool {
 			return slices.ContainsFunc(m.rules, func(r activeRule) bool { return r.isNamed(path) }) ||
-				slices.ContainsFunc(m.places, func(at *place) bool { return m.names(path, at) })
+				slices.ContainsFunc(m.places, func(at *place) bool { return at.isNamed(path) })
 		}
 		if !slices.ContainsFunc(surveys, func(a *Audit) bool { return slices.ContainsFunc(a.Maskers, has) }) {
 			return fmt.Errorf("--allow-copies: %q is not replaced, and is in no masked topic: write a path such as value.city", path)
@@ -121,6 +121,10 @@ func (a *Audit) Judge() (f Findings, err error) {
 				m.unedited, text.Plural(int(m.record), "record"), m.opts.Topic, m.whyUnedited))
 		}
 		found = append(found, a.judgeCopies(m, &f)...)
+		if m.omittedTombstones > 0 {
+			f.Warnings = append(f.Warnings, fmt.Sprintf("the omitted records of topic %s include %s, so a replay keeps what they deleted",
+				m.opts.Topic, text.Plural(m.omittedTombstones, "tombstone")))
+		}
 		if slices.ContainsFunc(m.rules, func(r activeRule) bool { return !r.Edit }) {
 			f.Notes = append(f.Notes, m.unmasked())
 		}
@@ -130,8 +134,8 @@ func (a *Audit) Judge() (f Findings, err error) {
 
 // copyFinding describes the copies of one rule's originals at one place.
 type copyFinding struct {
-	topic, text string
-	at          *place
+	text string
+	at   *place
 	// share is the fraction of the records with the field that have a copy.
 	share   float64
 	refuses bool
@@ -142,12 +146,11 @@ func (a *Audit) refusal(found []copyFinding) error {
 	const listed = 5
 	var texts []string
 	var places []*place
-	topic := ""
 	// The most frequent copy is the least likely to be a coincidence, so it is the example of a mask.
 	slices.SortStableFunc(found, func(a, b copyFinding) int { return cmp.Compare(b.share, a.share) })
 	for _, c := range found {
 		if c.refuses {
-			topic, texts, places = cmp.Or(topic, c.topic), append(texts, c.text), append(places, c.at)
+			texts, places = append(texts, c.text), append(places, c.at)
 		}
 	}
 	if len(texts) == 0 {
@@ -161,7 +164,7 @@ func (a *Audit) refusal(found []copyFinding) error {
 	if len(texts) > listed {
 		texts = append(texts[:listed], fmt.Sprintf("and %d more", len(texts)-listed))
 	}
-	message := strings.Join(texts, "; ") + ": " + remedy(topic, places...)
+	message := strings.Join(texts, "; ") + ": " + remedy(places...)
 	if !a.Skip {
 		message += "; --skip-unmaskable omits such records"
 	}
@@ -201,21 +204,21 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 			case extent != "" && rule.Edit:
 				f.Warnings = append(f.Warnings, repeats+": fields does not hide them, so use mask if they are personal")
 			case extent != "" && !a.Skip:
-				found = append(found, copyFinding{m.opts.Topic, repeats, at, share, true})
+				found = append(found, copyFinding{repeats, at, share, true})
 			case rule.Edit && c.addresses.n > 0:
 				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.n), "record")))
 			case !rule.Edit:
 				count := fmt.Sprintf("%d of %s of topic %s", c.all.n, text.Plural(int(m.record), "record"), m.opts.Topic)
 				cause := fmt.Sprintf("%s has a copy of %q", at, rule.Name)
-				found = append(found, copyFinding{m.opts.Topic, cause + " in " + count, at, share, tooMany && !a.Skip})
-				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", count, cause, remedy(m.opts.Topic, at)))
+				found = append(found, copyFinding{cause + " in " + count, at, share, tooMany && !a.Skip})
+				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", count, cause, remedy(at)))
 			}
 		}
 	}
 	if len(kept) > 0 {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
-	if a.Skip { // The user has asked for the omissions.
+	if a.Skip && !tooMany { // The user has asked for the omissions, but may not expect that many.
 		f.Notes = append(f.Notes, omissions...)
 	} else {
 		f.Warnings = append(f.Warnings, omissions...)

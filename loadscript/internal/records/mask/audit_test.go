@@ -16,7 +16,11 @@ func audited(a *Audit, m *Masker, records []string) (omitted []int, err error) {
 	a.Maskers = append(a.Maskers, m)
 	for n, text := range records {
 		value, key, _ := strings.Cut(text, "|")
-		keep, err := a.Apply(m, &capture.Record{Key: expand(key), Value: expand(value)})
+		r := capture.Record{Key: expand(key)}
+		if value != "" {
+			r.Value = expand(value)
+		}
+		keep, err := a.Apply(m, &r)
 		if err != nil {
 			return nil, err
 		}
@@ -75,14 +79,14 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 			`"value.a" is missing in 2 of 102 records.*: key, value.b, value.who$`, `missing in 2 of 102 records[^]]*\]; $`},
 		"optional": {"value.a?", append(numbered(0, 2, `{}`), people...), `^warnings \[\]`, ""},
 		"one coincidence": {"", append(numbered(0, 1, `{"a":"Washington","b":"Washington"}`), people...),
-			`omits 1 of 101 records .* value.b .* --allow-copies "value.b"`, `^warnings \[\]`},
+			`omits 1 of 101 records .* value.b .* --allow-copies "t:value.b"`, `^warnings \[\]`},
 		"a placeholder": {"", append(numbered(0, 30, `{"a":"Unknown","b":"Unknown"}`), people...), `^warnings \[\]`, ""},
 		"one common value": {"", append(numbered(0, 30, `{"a":"guest","b":"guest"}`), people...),
 			`^refused: value.b has .* 30 of 130 records .* mask "t:value.b" too.* --skip-unmaskable`, `^warnings \[\]`},
 		"a few in each field": {"", slices.Concat(numbered(0, 6, `{"a":"x","b":"Real#"}`), numbered(0, 6, `{"a":"x"}|Real#`),
-			numbered(0, 100, `{"a":"Real#","b":"x"}|k`)), `^refused: key has .* --allow-copies "key" --allow-copies "value.b"`, `^warnings \[\]`},
+			numbered(0, 100, `{"a":"Real#","b":"x"}|k`)), `^refused: key has .* --allow-copies "t:key" --allow-copies "t:value.b"`, `^warnings \[\]`},
 		"a frequent and a rare copy": {"", append(numbered(0, 1, `{"a":"x","b":"Real#"}`), numbered(0, 100, `{"a":"Real#","b":"x"}|Real#`)...),
-			`^refused: key .* --allow-copies "key" --allow-copies "value.b"`, `^warnings .key`},
+			`^refused: key .* --allow-copies "t:key" --allow-copies "t:value.b"`, `^warnings .key`},
 		"in capitals": {"", numbered(0, 9, `{"a":"Real#","b":"REAL#"}`), `^refused: value.b`, `^warnings .value.b`},
 		"as keys of maps": {"", numbered(0, 9, `{"a":"Real name #","m":{"Real name #":1}}`),
 			`^refused: .* mask "t:value.m={}" too`, `^warnings .value.m`},
@@ -92,12 +96,14 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 			`^refused: key .* 5 of 5 records`, `^warnings .key`},
 		"of one customer":   {"", numbered(0, 2, `{"a":"Real"}|Real`), `^refused: key`, `^warnings .key`},
 		"of a short number": {"", numbered(4711, 10, `{"a":#}|#`), `^refused: key`, `^warnings .key`},
-		"of one number":     {"", numbered(4711, 10, "{\"a\":#}|\x00\x00\x12\x67"), `^refused: key .* --allow-copies "key"`, `^warnings \[\]`},
+		"of one number":     {"", numbered(4711, 10, "{\"a\":#}|\x00\x00\x12\x67"), `^refused: key .* --allow-copies "t:key"`, `^warnings \[\]`},
 		"a foreign key": {"", append(numbered(100_000, 50, `{"a":#}`), numbered(100_000, 50, `{"a":1,"b":#}`)...),
-			`^refused: value.b .* from other records, in 50 of 50 .* --allow-copies "value.b"`, `^warnings \[\]`},
+			`^refused: value.b .* from other records, in 50 of 50 .* --allow-copies "t:value.b"`, `^warnings \[\]`},
 		"digits of other data": {"", numbered(2000, 50, `{"a":#,"b":["at #-01-09T10:00:00.#+#","0A1B2C3D-#-4abc-8def-0a1b2c3d4e5f",`+
 			`52.#,#.5,"03/04/#","Sat, 09 Jan # 10:00:00 GMT","Chrome/54.0.#.99"]}`), `^warnings \[\]`, ""},
-		"the constant itself": {`value.a="same"`, numbered(0, 9, `{"a":"same","b":"same"}`), `^warnings \[\]`, `^warnings`},
+		"the constant itself":         {`value.a="same"`, numbered(0, 9, `{"a":"same","b":"same"}`), `^warnings \[\]`, `^warnings`},
+		"a field of the constant":     {`value.a={"c":"France"}`, numbered(0, 9, `{"a":{"c":"France"},"b":"France"}`), `^warnings \[\]`, `^warnings`},
+		"another than the constant's": {`value.a={"c":"France"}`, numbered(0, 9, `{"a":{"c":"Real#"},"b":"Real#"}`), `^refused: value.b`, `^warnings`},
 		"the most frequent first": {"", slices.Concat(numbered(0, 20, `{"a":"Real#","b":"Real#","c":"Real#"}`),
 			numbered(20, 20, `{"a":"Real#","b":"Real#"}`), numbered(40, 20, `{"a":"Real#","b":"x"}`)), `^refused: value.c .* as in "t:value.c"`, `^warnings .value.b`},
 		"one address":       {"", append(numbered(0, 1, `{"a":"$","b":"to $"}`), people...), `^refused: .*value.b has a copy`, `coincidences: .* value.b`},
@@ -207,7 +213,7 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 	records := append(numbered(0, 100, `{"a":"Real#","b":{"city":"Real7"},"c":"x"}`), `{"a":"x","c":"for Real9"}`)
 	o := masker(t, "value.a").opts
 	for _, c := range []struct{ path, want string }{
-		{"other:value.b.city", `^refused: value.b.city .* --allow-copies "value.b.city"`},
+		{"other:value.b.city", `^refused: value.b.city .* --allow-copies "t:value.b.city"`},
 		{"value.b.city", `^warnings .masking omits 1 of 101 [^;]* value.c [^;]*"\];`},
 		{"t:value.b", `^warnings .masking omits 1 of 101 [^;]* value.c [^;]*"\];`},
 	} {
@@ -218,6 +224,27 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 		}
 		if err := CheckAllowCopies(o.AllowCopies, &Audit{Maskers: []*Masker{m}}); (err != nil) != strings.HasPrefix(c.path, "other") {
 			t.Errorf("%s: got %v", c.path, err)
+		}
+	}
+}
+
+// --skip-unmaskable asks for omissions, but not for the loss of a topic or of its deletions.
+func TestOmissionsThatChangeATopicAreWarnings(t *testing.T) {
+	people := numbered(0, 100, `{"a":"Real#"}|k`)
+	for _, c := range []struct {
+		copies []string
+		want   string
+	}{
+		{numbered(0, 2, `{"a":"x"}|Real#`), `^\[\]$`},
+		{numbered(0, 50, `{"a":"x"}|Real#`), `^.masking omits 50 of 150 records[^;]*$`},
+		{numbered(0, 2, `|Real#`), `^.the omitted records of topic t include 2 tombstones`},
+	} {
+		a, _, err := surveyed(masker(t, "value.a"), true, append(c.copies, people...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f, err := a.Judge(); err != nil || !regexp.MustCompile(c.want).MatchString(fmt.Sprint(f.Warnings)) {
+			t.Errorf("%s: got %v, %v", c.copies[0], f.Warnings, err)
 		}
 	}
 }
@@ -239,7 +266,7 @@ func TestAnIDIsFoundInAnotherTopic(t *testing.T) {
 		skip           bool
 		want           string
 	}{
-		{"users:value.id", "", false, `^30 omitted: value.user_id of topic orders .* mask "orders:value.user_id" too`},
+		{"users:value.id", "", false, `^30 omitted: value.user_id of topic orders .* mask "orders:value.user_id" too.* --allow-copies "orders:value.user_id"`},
 		{"users:value.id", "", true, `^30 omitted: <nil>$`},
 		{"users:value.id", "orders:value.user_id", false, `^0 omitted: <nil>$`},
 		{"users:value.id orders:value.user_id", "", false, `^0 omitted: <nil>$`},

@@ -35,12 +35,13 @@ type original struct {
 	capitals bool
 }
 
-// remember adds the fields that a rule has replaced to the originals.
-func (m *Masker) remember(rule *activeRule, fields []field, replacement []byte) {
+// remember adds the fields that a rule has replaced to the originals. constant has the fields of a replacement that is no
+// pseudonym.
+func (m *Masker) remember(rule *activeRule, fields, constant []field) {
 	for _, f := range fields {
 		rule.kinds |= f.is()
 		// A constant that replaces an equal value hides nothing.
-		unchanged := rule.With != nil && bytes.Equal(bytes.Trim(replacement, `"`), f.text)
+		unchanged := slices.ContainsFunc(constant, func(c field) bool { return bytes.Equal(c.text, f.text) })
 		if rule.allowsCopies || f.kind == kindBoolean || len(f.text) < minWholeCopy || unchanged ||
 			(rule.Edit && len(m.originals) >= maxEdited) || placeholders.Match(f.text) {
 			continue
@@ -115,7 +116,7 @@ func (m *Masker) findCopies(size int64) error {
 			m.count(f.at, &o, i < own)
 			first := m.omitted.add(m.record, omits)
 			if first || (omits && o.address) {
-				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(m.opts.Topic, f.at))
+				m.copied = fmt.Errorf("%s has a copy of %q: %s", f.at, o.rule.Name, remedy(f.at))
 			}
 			// An e-mail address is no coincidence, so the field probably has others, which no search can find.
 			if omits && o.address && !m.strict {
@@ -142,15 +143,16 @@ func (m *Masker) count(at *place, o *original, own bool) {
 	c.addresses.add(m.record, o.address)
 }
 
-// remedy says what to do about the copies at some places, of which the first is in the topic.
-func remedy(topic string, places ...*place) string {
-	rule := topic + ":" + places[0].String()
+// remedy says what to do about the copies at some places. Its flags name the topic, because a path such as key would
+// otherwise also admit the copies in all other topics.
+func remedy(places ...*place) string {
+	rule := places[0].withTopic()
 	if places[0].name == "*" { // A mask does not reach the keys of a map.
-		rule = fmt.Sprintf("%s:%s={}", topic, places[0].parent)
+		rule = places[0].parent.withTopic() + "={}"
 	}
 	var flags []string
 	for _, at := range places {
-		if flag := fmt.Sprintf("--allow-copies %q", at); !slices.Contains(flags, flag) {
+		if flag := fmt.Sprintf("--allow-copies %q", at.withTopic()); !slices.Contains(flags, flag) {
 			flags = append(flags, flag)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 	"unicode"
 )
 
@@ -30,6 +29,7 @@ type field struct {
 
 // place is a path in the records of a topic, with what a survey has found there. The elements of an array share its path.
 type place struct {
+	topic    string
 	parent   *place
 	name     string
 	children map[string]*place
@@ -51,6 +51,12 @@ func (p *place) String() string {
 	}
 	return p.parent.String() + "." + p.name
 }
+
+// withTopic returns the path in the form TOPIC:PATH.
+func (p *place) withTopic() string { return p.topic + ":" + p.String() }
+
+// isNamed reports whether a path of the form [TOPIC:]PATH is that of the place.
+func (p *place) isNamed(path string) bool { return path == p.String() || path == p.withTopic() }
 
 // shown returns the path for a list, in which a map with too many keys is one entry.
 func (p *place) shown() string {
@@ -100,16 +106,11 @@ func (m *Masker) isOriginal(name []byte) bool {
 }
 
 func (m *Masker) newPlace(parent *place, name string) *place {
-	p := &place{parent: parent, name: name, children: map[string]*place{}, copies: map[*activeRule]*copies{}}
+	p := &place{topic: m.opts.Topic, parent: parent, name: name, children: map[string]*place{}, copies: map[*activeRule]*copies{}}
 	p.allowsCopies = (parent != nil && parent.allowsCopies) ||
-		slices.ContainsFunc(m.opts.AllowCopies, func(path string) bool { return m.names(path, p) })
+		slices.ContainsFunc(m.opts.AllowCopies, p.isNamed)
 	m.places = append(m.places, p)
 	return p
-}
-
-// names reports whether a path of the form [TOPIC:]PATH is that of a place.
-func (m *Masker) names(path string, at *place) bool {
-	return strings.TrimPrefix(path, m.opts.Topic+":") == at.String()
 }
 
 // appendFields appends the scalars of valid JSON that are neither null nor empty. c decoded the JSON, or is nil.

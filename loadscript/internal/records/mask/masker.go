@@ -47,6 +47,8 @@ type Masker struct {
 	// copied describes a copy of hidden data in the current record, or is nil.
 	copied  error
 	omitted tally
+	// omittedTombstones also counts those that cannot be masked.
+	omittedTombstones int
 	// words and found are buffers of the search.
 	words []word
 	found []original
@@ -113,8 +115,12 @@ func New(o Options) *Masker {
 // apply masks a record, which is then valid until the next call. After an error or a copy, the record has no content.
 func (m *Masker) apply(r *capture.Record) error {
 	m.record, m.originals, m.left, m.copied = m.record+1, m.originals[:0], m.left[:0], nil
+	isTombstone := r.Value == nil
 	err := m.mask(r)
 	if err != nil || m.copied != nil {
+		if isTombstone {
+			m.omittedTombstones++
+		}
 		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
 	}
 	if err != nil {
@@ -243,7 +249,11 @@ func (m *Masker) replace(rule *activeRule, c *Codec, dst, value []byte) []byte {
 		dst = m.pseudonyms.number(dst, numberSyntax.FindSubmatch(text))
 	}
 	if m.remembers {
-		m.remember(rule, m.appendFields(nil, c, value, nil, 0), dst[start:])
+		var constant []field
+		if rule.With != nil {
+			constant = m.appendFields(nil, c, dst[start:], nil, 0)
+		}
+		m.remember(rule, m.appendFields(nil, c, value, nil, 0), constant)
 	}
 	return dst
 }
@@ -254,6 +264,7 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 	if len(data) == 0 {
 		return data, nil
 	}
+	var constant []field
 	integer, consistent := rule.raw.classify(data)
 	switch {
 	case rule.With == nil && !consistent:
@@ -267,8 +278,9 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 	case rule.With == nil:
 		out = m.pseudonyms.raw(data)
 	default:
-		if constant := rule.With(nil, data); string(constant) != "null" {
-			out = Text(constant)
+		if with := rule.With(nil, data); string(with) != "null" {
+			out = Text(with)
+			constant = []field{{text: out}}
 		}
 	}
 	if m.remembers {
@@ -276,7 +288,7 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 		if integer {
 			forms = append(forms, field{text: decimal(data), kind: kindNumber})
 		}
-		m.remember(rule, forms, out)
+		m.remember(rule, forms, constant)
 	}
 	return out, nil
 }

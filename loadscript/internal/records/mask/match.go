@@ -59,7 +59,7 @@ func (m *Masker) search(list []original, forms [][]byte) (found []original, own 
 
 // compounds matches the values whose groups of digits mean nothing alone.
 var compounds = regexp.MustCompile(`\b(?:` + strings.Join([]string{
-	`[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`,                                              // a UUID
+	uuidPattern,
 	`(?:19|20)\d\d[-/]\d\d[-/]\d\d(?:[t ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:[-+]\d\d:?\d\d)?)?`, // ISO 8601
 	`\d\d?(?:/\d\d?/| (?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec) )(?:19|20)\d\d\b`,    // other dates
 	`\d+(?:\.\d+)+`, // a decimal or a version

@@ -64,9 +64,11 @@ func (p *Pseudonyms) draw(dst []byte, alphabet string, n int) []byte {
 
 const digits, letters, capitals = "0123456789", "abcdefghijklmnopqrstuvwxyz", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
+const uuidPattern = `[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
+
 var (
 	numberSyntax = regexp.MustCompile(`^(-?)(0|[1-9]\d*)(?:\.(\d+))?([eE][-+]?\d+)?$`)
-	uuidSyntax   = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+	uuidSyntax   = regexp.MustCompile(`^` + uuidPattern + `$`)
 	emailSyntax  = regexp.MustCompile(`^[^@\s]+@[^@\s]+$`)
 	timeLayouts  = []string{time.DateOnly, time.RFC3339, "2006-01-02T15:04:05", time.TimeOnly}
 )
