@@ -61,8 +61,10 @@ func TestShares(t *testing.T) {
 	}
 }
 
+// psi returns a file of /proc/pressure with the given average of 10 seconds.
+func psi(avg string) string { return "some avg10=" + avg + " avg60=0.00 avg300=0.00 total=1" }
+
 func TestPressure(t *testing.T) {
-	psi := func(avg string) string { return "some avg10=" + avg + " avg60=0.00 avg300=0.00 total=1" }
 	s := machine(t, map[string]string{"proc/pressure/io": psi("35.50"), "proc/pressure/cpu": psi("1.25")})
 	expect(t, s.pressure("io"), false, Warning, "35.5 %")
 	expect(t, s.pressure("cpu"), true, Warning, "1.2 %")
@@ -70,7 +72,6 @@ func TestPressure(t *testing.T) {
 }
 
 func TestAwaitIdleWaitsOnlyWhileThePressureFalls(t *testing.T) {
-	psi := func(avg string) string { return "some avg10=" + avg + " avg60=0.00 avg300=0.00 total=1" }
 	// Each case ends with the last reading that awaitIdle should see.
 	for _, readings := range [][]string{{"1"}, {"20", "30", "9", "4"}, {"40", "30", "20", "25"}, {"40", "40", "40"}} {
 		s := machine(t, map[string]string{"proc/pressure/io": psi(readings[0]), "proc/pressure/cpu": psi("2")})

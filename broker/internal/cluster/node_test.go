@@ -268,6 +268,18 @@ func allVote(nodes []*node) {
 	}
 }
 
+// startVoters starts three nodes that run until the test ends, and waits until all vote. tune can be nil.
+func startVoters(t *testing.T, tune func(*Options)) []*node {
+	nodes := newNodes(t, 3)
+	for _, n := range nodes {
+		n.tune = tune
+	}
+	startAll(nodes...)
+	t.Cleanup(func() { stopAll(nodes...) })
+	allVote(nodes)
+	return nodes
+}
+
 func stopAll(nodes ...*node) {
 	for _, n := range nodes {
 		n.stop()

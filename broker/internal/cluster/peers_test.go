@@ -17,10 +17,7 @@ import (
 // fail, whatever their deadline.
 func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 	t.Parallel()
-	nodes := newNodes(t, 3)
-	startAll(nodes...)
-	defer stopAll(nodes...)
-	allVote(nodes)
+	nodes := startVoters(t, nil)
 	old := activeController(nodes)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
 	asker := others[0]
@@ -59,34 +56,65 @@ func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 	wg.Wait()
 }
 
+// proxyToUnready starts ProxyUnacknowledged between the two nodes that are not the controller. It returns when three
+// connections to the target have failed. result waits for the end of the call.
+func proxyToUnready(t *testing.T) (controller, asker, target *node, result func() ([]byte, error)) {
+	nodes := startVoters(t, nil)
+	controller = activeController(nodes)
+	asker, target = nodes[controller.id%3], nodes[(controller.id+1)%3]
+	asker.until("the target is there", fenced(target.id, false))
+
+	target.unready.Store(true)
+	result = sync.OnceValues(func() ([]byte, error) { return asker.proxyUnacknowledged(t.Context(), target) })
+	go result()
+	testenv.Eventually(t, "three connections have failed", func() bool { return target.ignored.Load() >= 3 })
+	return controller, asker, target, result
+}
+
+func (n *node) proxyUnacknowledged(ctx context.Context, target *node) ([]byte, error) {
+	return n.c.Peers.ProxyUnacknowledged(ctx, target.id, rpc.Caller{Principal: "User:a"}, []byte("write"))
+}
+
 // A client with acks=0 never repeats a request, so its broker does, but only while the request is certainly unsent.
 func TestAnUnsentRequestIsProxiedAgain(t *testing.T) {
 	t.Parallel()
-	nodes := newNodes(t, 3)
-	startAll(nodes...)
-	defer stopAll(nodes...)
-	allVote(nodes)
-	controller := activeController(nodes)
-	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == controller })
-	asker, target := others[0], others[1]
-	asker.until("the target is there", fenced(target.id, false))
-	proxy := func() ([]byte, error) {
-		return asker.c.Peers.ProxyUnacknowledged(t.Context(), target.id, rpc.Caller{Principal: "User:a"}, []byte("write"))
+	_, asker, target, result := proxyToUnready(t)
+	target.unready.Store(false)
+	if got, err := result(); err != nil || string(got) != "User:a: write" {
+		t.Errorf("after failed connections: got %q, %v", got, err)
 	}
 
-	target.unready.Store(true)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		if got, err := proxy(); err != nil || string(got) != "User:a: write" {
-			t.Errorf("after failed connections: got %q, %v", got, err)
-		}
-	})
-	testenv.Eventually(t, "three connections have failed", func() bool { return target.ignored.Load() >= 3 })
-	target.unready.Store(false)
-	wg.Wait()
-
 	target.loses.Store(true)
-	if got, err := proxy(); !errors.Is(err, transport.ErrNoResponse) {
+	if got, err := asker.proxyUnacknowledged(t.Context(), target); !errors.Is(err, transport.ErrNoResponse) {
 		t.Errorf("a request that may have arrived was sent again: got %q, %v", got, err)
+	}
+}
+
+func TestAnUnsentRequestIsNotProxiedAgainToAFencedBroker(t *testing.T) {
+	t.Parallel()
+	controller, asker, target, _ := proxyToUnready(t)
+	target.stop()
+	target.begin() // it listens again, but does not register
+	testenv.Eventually(t, "it is fenced", func() bool {
+		controller.c.Controller.Exited(target.id) // instead of waiting for the session timeout
+		return fenced(target.id, true)(asker.store.Image())
+	})
+
+	// This deadline comes before the limit on the attempts, so only the fence can end them earlier.
+	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+	defer cancel()
+	if got, err := asker.proxyUnacknowledged(ctx, target); err == nil || ctx.Err() != nil {
+		t.Errorf("got %q, %v, and the caller says %v", got, err, ctx.Err())
+	}
+}
+
+func TestTheAttemptsToProxyAnUnsentRequestEnd(t *testing.T) {
+	if !testenv.Nightly() {
+		t.Skip("it takes half a minute; set TEST_NIGHTLY=1")
+	}
+	t.Parallel()
+	_, asker, target, result := proxyToUnready(t)
+	if got, err := result(); err == nil || !fenced(target.id, false)(asker.store.Image()) {
+		t.Errorf("got %q, %v; want an error for a broker that is not fenced", got, err)
 	}
 }

@@ -80,16 +80,10 @@ func TestReplaced(t *testing.T) {
 
 // startThree starts three nodes with short timeouts, and returns one that is not the controller.
 func startThree(t *testing.T, y lifecycle.Partitions) (nodes []*node, other *node) {
-	nodes = newNodes(t, 3)
-	for _, n := range nodes {
-		n.tune = func(o *Options) {
-			shortTimeouts(o)
-			o.Partitions = y
-		}
-	}
-	startAll(nodes...)
-	t.Cleanup(func() { stopAll(nodes...) })
-	allVote(nodes)
+	nodes = startVoters(t, func(o *Options) {
+		shortTimeouts(o)
+		o.Partitions = y
+	})
 	other = nodes[activeController(nodes).id%3]
 	for _, n := range nodes {
 		n.until("all are there", fenced(other.id, false))

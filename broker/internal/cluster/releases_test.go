@@ -30,10 +30,7 @@ func dropCapability(t *testing.T, nodes []*node, ids ...int32) {
 
 func TestRunningOldReleaseKeepsBrokersOut(t *testing.T) {
 	t.Parallel()
-	nodes := newNodes(t, 3)
-	startAll(nodes...)
-	defer stopAll(nodes...)
-	allVote(nodes)
+	nodes := startVoters(t, nil)
 	old := activeController(nodes)
 	current := nodes[old.id%3]
 	dropCapability(t, nodes, old.id)
