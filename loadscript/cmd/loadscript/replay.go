@@ -143,13 +143,28 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	}
 	audit := &mask.Audit{Pass: mask.Survey, Skip: c.flags.skip, Index: index}
 	c.surveys = append(c.surveys, audit)
+	var emptied error
 	for _, flow := range masked {
-		if err := c.tryMasks(ctx, s, flow, sources[flow], audit); err != nil {
+		masker, kept, err := c.applyMasks(ctx, flow, sources[flow], audit)
+		if err != nil {
+			return err
+		}
+		if kept == 0 {
+			emptied = cmp.Or(emptied, fmt.Errorf("no record of topic %s can be masked: %w", flow.Replay.Topic, masker.WhyOmitted()))
+			continue
+		}
+		flow.Replay.Originals = audit.IndexToDeliver()
+		s.ShortenReplay(flow, kept)
+		if !sources[flow].Selection.Metadata.Registry && !c.trustIDs {
+			flow.Replay.SchemaDependent = masker.SchemaDependent()
+		}
+		if err := tryFields(flow, kept); err != nil {
 			return err
 		}
 	}
+	// A refusal of the audit comes first, because it names all fields with copies.
 	findings, err := audit.Judge()
-	if err != nil {
+	if err := cmp.Or(err, emptied); err != nil {
 		return err
 	}
 	for _, note := range findings.Notes {
@@ -238,21 +253,9 @@ func (c *replayCheck) applyMasks(ctx context.Context, flow *plan.Produce, source
 	return masker, kept, err
 }
 
-// tryMasks masks all records of a flow, and tries the generators of its fields on the first ones.
-func (c *replayCheck) tryMasks(ctx context.Context, s *plan.Scenario, flow *plan.Produce, source datafile.Source, audit *mask.Audit) error {
+// tryFields tries the generators of a flow's fields on the first of the records that masking keeps.
+func tryFields(flow *plan.Produce, kept int64) error {
 	const triedRecords = 1000
-	masker, kept, err := c.applyMasks(ctx, flow, source, audit)
-	if err != nil {
-		return err
-	}
-	if kept == 0 {
-		return fmt.Errorf("no record of topic %s can be masked: %w", flow.Replay.Topic, audit.WhyOmitted())
-	}
-	flow.Replay.Originals = audit.IndexToDeliver()
-	s.ShortenReplay(flow, kept)
-	if !source.Selection.Metadata.Registry && !c.trustIDs {
-		flow.Replay.SchemaDependent = masker.SchemaDependent()
-	}
 	records, err := gen.NewRecords(flow, gen.SampleSeed, 0, 0, 1)
 	for n := min(kept, triedRecords); n > 0 && err == nil; n-- {
 		records.Sample(gen.SampleTime)

@@ -215,7 +215,8 @@ func TestAFrequentCopyIsPassedOnOnlyOnRequest(t *testing.T) {
 	c.expect(d.capture()+" --mask value.id --allow-copies key", plan.ExitPass, "unmasked in topic t: key")
 	c.expect(d.capture(), plan.ExitPass, "")
 	staging, command := stagingCluster(t, 1), d.run(`replay("c", speed = "max", fields = {"id": gen.name()})`)
-	staging.expect(command, plan.ExitScript, `--allow-copies "t:key"`)
+	staging.expect(command, plan.ExitScript, `key of topic t repeats .* 2 of 2 records.* --allow-copies "t:key"`)
+	staging.expect(command+" --skip-unmaskable", plan.ExitScript, "no record of topic t can be masked")
 	staging.expect(command+" --allow-copies id --allow-copies di", plan.ExitConfig, "is not replaced")
 	staging.expect(command+" --allow-copies id", plan.ExitPass, "")
 	if got := staging.records(); len(got) != 2 || string(got[0].Key) != "o-4711" || bytes.Contains(got[0].Value, got[0].Key) {
@@ -310,7 +311,7 @@ func TestCaptureHasTheCodecAndSettingsButNoUnmaskableRecord(t *testing.T) {
 	if err := errors.Join(err, client.ProduceSync(t.Context(), kgo.StringRecord(text), kgo.StringRecord(`{"a":"`+text+`"}`)).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
-	c.expect(d.capture()+" --mask value.a --skip-unmaskable", plan.ExitPass, "omits 1 record")
+	c.expect(d.capture()+" --mask value.a --skip-unmaskable", plan.ExitPass, "omits 1 of 2 records")
 	file, _ := os.ReadFile(d.path + "/c")
 	if bytes.Contains(file, []byte("real ")) || !bytes.Contains(file, []byte(`"codec":"gzip","settings":{"max.message.bytes":"5000"}`)) {
 		t.Errorf("got %q", file)
@@ -337,7 +338,7 @@ func TestReplayIsRefusedBeforeItsFirstRecord(t *testing.T) {
 		d.write("c", many+kcatLine(0, "", []byte(bad.last)))
 		c.expect(d.run(`replay("c", to = "t", fields = {`+bad.fields+`})`)+registry, plan.ExitScript, bad.want)
 	}
-	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"email": gen.email()})`)+" --skip-unmaskable", plan.ExitPass, "omits 1 record")
+	c.expect(d.run(`replay("c", to = "t", speed = "max", fields = {"email": gen.email()})`)+" --skip-unmaskable", plan.ExitPass, "omits 1 of 1501 records")
 	got := c.records()
 	if len(got) != 1500 || !bytes.Equal(got[0].Value, got[1499].Value) || !bytes.Contains(got[0].Value, []byte("@example.")) {
 		t.Fatalf("%d records, from %s", len(got), got[0].Value)

@@ -31,9 +31,6 @@ type Audit struct {
 	// Index is shared by Collect and Survey. Deliver takes the survey's IndexToDeliver.
 	Index   Index
 	Maskers []*Masker
-
-	skipped              int
-	firstSkip, firstCopy error
 }
 
 // Apply masks a record with one of a.Maskers, and reports whether it may be passed on. It is valid until the next call.
@@ -51,16 +48,16 @@ func (a *Audit) Apply(m *Masker, r *capture.Record) (keep bool, err error) {
 	case a.Pass == Collect:
 		return false, a.Index.add(m)
 	case err != nil:
-		a.skipped, a.firstSkip = a.skipped+1, cmp.Or(a.firstSkip, err)
+		m.skipped, m.firstSkip = m.skipped+1, cmp.Or(m.firstSkip, err)
 		return false, nil
 	}
-	a.firstCopy = cmp.Or(a.firstCopy, m.copied)
+	m.firstCopy = cmp.Or(m.firstCopy, m.copied)
 	return m.copied == nil, nil
 }
 
 // IndexToDeliver returns the Index for the pass after a survey. It is nil if that pass need not search.
 func (a *Audit) IndexToDeliver() Index {
-	if a.firstCopy == nil {
+	if !slices.ContainsFunc(a.Maskers, func(m *Masker) bool { return m.firstCopy != nil }) {
 		return nil
 	}
 	return a.Index
@@ -93,7 +90,9 @@ func (a *Audit) Judge() (f Findings, err error) {
 	var found []copyFinding
 	for i, rule := range a.Maskers[0].rules {
 		var matches, misses, nulls int64
+		var firstSkip error
 		for _, m := range a.Maskers {
+			firstSkip = cmp.Or(firstSkip, m.firstSkip)
 			matches, misses, nulls = matches+m.rules[i].matches.n, misses+m.rules[i].misses.n, nulls+m.rules[i].nulls.n
 		}
 		switch {
@@ -106,19 +105,18 @@ func (a *Audit) Judge() (f Findings, err error) {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("no captured record has %q, so it replaces nothing: check the path", rule.Name))
 		case rule.Edit:
 			return f, fmt.Errorf("no captured record has %q: correct the path, or write %q if that is expected", rule.Name, rule.Name+"?")
-		case a.firstSkip != nil:
-			return f, fmt.Errorf("no record that can be masked has %q; %w", rule.Name, a.firstSkip)
+		case firstSkip != nil:
+			return f, fmt.Errorf("no record that can be masked has %q; %w", rule.Name, firstSkip)
 		default:
 			return f, fmt.Errorf("no captured record has %q: correct the path", rule.Name)
 		}
 	}
-	if a.skipped > 0 {
-		f.Notes = append(f.Notes, fmt.Sprintf("--skip-unmaskable omits %s; %v", text.Plural(a.skipped, "record"), a.firstSkip))
-	}
 	for _, m := range a.Maskers {
+		if m.skipped > 0 {
+			a.reportOmissions(m, &f, fmt.Sprintf("--skip-unmaskable omits %d of %s; %v", m.skipped, m.records(), m.firstSkip))
+		}
 		if m.unedited > 0 {
-			f.Warnings = append(f.Warnings, fmt.Sprintf("fields leaves %d of %s of topic %s unchanged, because %v",
-				m.unedited, text.Plural(int(m.record), "record"), m.opts.Topic, m.whyUnedited))
+			f.Warnings = append(f.Warnings, fmt.Sprintf("fields leaves %d of %s unchanged, because %v", m.unedited, m.records(), m.whyUnedited))
 		}
 		found = append(found, a.judgeCopies(m, &f)...)
 		if m.omittedTombstones > 0 {
@@ -171,16 +169,35 @@ func (a *Audit) refusal(found []copyFinding) error {
 	return errors.New(message)
 }
 
-// WhyOmitted says why the pass has omitted a record. It must have done so.
-func (a *Audit) WhyOmitted() error { return cmp.Or(a.firstSkip, a.firstCopy) }
+// WhyOmitted says why a record of the topic was omitted. One must have been.
+func (m *Masker) WhyOmitted() error { return cmp.Or(m.firstSkip, m.firstCopy) }
+
+// records returns a text such as "5 records of topic users".
+func (m *Masker) records() string {
+	return fmt.Sprintf("%s of topic %s", text.Plural(int(m.record), "record"), m.opts.Topic)
+}
+
+// omitsTooMany reports whether the rest of the records would no longer be the topic's traffic.
+func (m *Masker) omitsTooMany() bool {
+	n := m.omitted.n + m.skipped
+	return n > 1 && 10*n >= m.record
+}
+
+// reportOmissions adds warnings to f, or only notes if the user has asked for the omissions and can expect that many.
+func (a *Audit) reportOmissions(m *Masker, f *Findings, texts ...string) {
+	if a.Skip && !m.omitsTooMany() {
+		f.Notes = append(f.Notes, texts...)
+	} else {
+		f.Warnings = append(f.Warnings, texts...)
+	}
+}
 
 // absences describes the records that lack the field of the ith rule.
 func (a *Audit) absences(i int) (warnings []string) {
 	for _, m := range a.Maskers {
 		if rule := &m.rules[i]; rule.misses.n > 0 && !rule.Optional {
-			warnings = append(warnings, fmt.Sprintf("%q is missing in %d of %s of topic %s: if it has another name there, "+
-				"replace that too; if it is optional, write %q", rule.Name, rule.misses.n, text.Plural(int(m.record), "record"),
-				m.opts.Topic, rule.Name+"?"))
+			warnings = append(warnings, fmt.Sprintf("%q is missing in %d of %s: if it has another name there, "+
+				"replace that too; if it is optional, write %q", rule.Name, rule.misses.n, m.records(), rule.Name+"?"))
 		}
 	}
 	return warnings
@@ -188,8 +205,6 @@ func (a *Audit) absences(i int) (warnings []string) {
 
 // judgeCopies returns the copies of hidden data in a topic, and adds to f what the user must know if none of them refuses.
 func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
-	// Copies may be coincidences, but without that many records the rest would no longer be the topic's traffic.
-	tooMany := m.omitted.n > 1 && 10*m.omitted.n >= m.record
 	var kept, omissions []string
 	for _, at := range m.places {
 		for i := range m.rules {
@@ -208,9 +223,9 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 			case rule.Edit && c.addresses.n > 0:
 				kept = append(kept, fmt.Sprintf("%q in %s (%s)", rule.Name, at, text.Plural(int(c.own.n), "record")))
 			case !rule.Edit:
-				count := fmt.Sprintf("%d of %s of topic %s", c.all.n, text.Plural(int(m.record), "record"), m.opts.Topic)
+				count := fmt.Sprintf("%d of %s", c.all.n, m.records())
 				cause := fmt.Sprintf("%s has a copy of %q", at, rule.Name)
-				found = append(found, copyFinding{cause + " in " + count, at, share, tooMany && !a.Skip})
+				found = append(found, copyFinding{cause + " in " + count, at, share, !a.Skip && m.omitsTooMany()})
 				omissions = append(omissions, fmt.Sprintf("masking omits %s, because %s: %s", count, cause, remedy(at)))
 			}
 		}
@@ -218,11 +233,7 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 	if len(kept) > 0 {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
-	if a.Skip && !tooMany { // The user has asked for the omissions, but may not expect that many.
-		f.Notes = append(f.Notes, omissions...)
-	} else {
-		f.Warnings = append(f.Warnings, omissions...)
-	}
+	a.reportOmissions(m, f, omissions...)
 	return found
 }
 

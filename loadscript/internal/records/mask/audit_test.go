@@ -90,6 +90,8 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 		"in capitals": {"", numbered(0, 9, `{"a":"Real#","b":"REAL#"}`), `^refused: value.b`, `^warnings .value.b`},
 		"as keys of maps": {"", numbered(0, 9, `{"a":"Real name #","m":{"Real name #":1}}`),
 			`^refused: .* mask "t:value.m={}" too`, `^warnings .value.m`},
+		"a name that a shell expands": {"", numbered(0, 9, `{"a":"Real#","it's!":"Real#"}`),
+			`^refused: .* --allow-copies 't:value.it'\\''s!'`, `^warnings .value.it`},
 		"a frequent copy": {"", append(numbered(0, 20, `{"a":"Real#","b":"Dr. Real#"}`), people...),
 			`^refused: value.b of topic t .* "value.a" in 20 of 120 records`, `^warnings .value.b .* in 20 of 120`},
 		"of a rare field": {"", append(numbered(0, 5, `{"a":"Real#"}|Real#`), numbered(0, 100, `{"a":null}|k`)...),
@@ -172,6 +174,8 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"4711", `{"b":4711.0}`, true},
 		{"4711", `{"b":"2027-01-09 10:00:00 login 4711"}`, true},
 		{"4711", `{"b":"2027/01/09/4711"}`, true},
+		{"4711", `{"b":"2027/01/4711"}`, true},
+		{"2027", `{"b":["2027-01-09","2027-01-09Z"]}`, false},
 		{"v1.2.3", `{"b":"v1.2.3"}`, true},
 		{"ab 1.5", `{"b":"for ab 1.5"}`, true},
 		{"12.50", `{"b":12.50}`, true},
@@ -228,6 +232,33 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 	}
 }
 
+// Protobuf is also searched as a whole, for the fields that its schema does not declare.
+func TestTheFlagForAProtobufFieldKeepsNoOtherCopy(t *testing.T) {
+	const message = id + "\x0e\x00"
+	records := append(numbered(0, 100, message+"\x0a\x01x\x12\x01x|Real#"),
+		message+"\x0a\x05Real1|k", message+"\x12\x05Real2|k", message+"\x2a\x05Real3|k")
+	for allowed, want := range map[string][]int{"": {100, 101, 102}, "t:value.name": {101, 102}, "t:value.*": {100, 101}} {
+		o := masker(t, "key").opts
+		o.AllowCopies = strings.Fields(allowed)
+		if _, omitted, err := surveyed(New(o), false, records); err != nil || !slices.Equal(omitted, want) {
+			t.Errorf("%q: omitted %v; %v", allowed, omitted, err)
+		}
+	}
+}
+
+// The keys of a map have the path of the rule for its values, whose name would allow those values everywhere.
+func TestTheFlagForTheKeysOfAMapKeepsNoOtherCopy(t *testing.T) {
+	records := append(numbered(0, 100, `{"m":{"k":"Real#"},"c":"x"}`), `{"m":{"Real7":"x"}}`, `{"m":{"k":"x"},"c":"Real9"}`)
+	o := masker(t, "t:value.m.*").opts
+	if got := judged(New(o), records); !strings.Contains(got, `--allow-copies "t:value.m"`) {
+		t.Errorf("got %s", got)
+	}
+	o.AllowCopies = []string{"t:value.m"}
+	if _, omitted, err := surveyed(New(o), false, records); err != nil || !slices.Equal(omitted, []int{101}) {
+		t.Errorf("omitted %v; %v", omitted, err)
+	}
+}
+
 // --skip-unmaskable asks for omissions, but not for the loss of a topic or of its deletions.
 func TestOmissionsThatChangeATopicAreWarnings(t *testing.T) {
 	people := numbered(0, 100, `{"a":"Real#"}|k`)
@@ -237,6 +268,8 @@ func TestOmissionsThatChangeATopicAreWarnings(t *testing.T) {
 	}{
 		{numbered(0, 2, `{"a":"x"}|Real#`), `^\[\]$`},
 		{numbered(0, 50, `{"a":"x"}|Real#`), `^.masking omits 50 of 150 records[^;]*$`},
+		{numbered(0, 2, `{bad|k`), `^\[\]$`},
+		{numbered(0, 12, `{bad|k`), `^.--skip-unmaskable omits 12 of 112 records of topic t; offset`},
 		{numbered(0, 2, `|Real#`), `^.the omitted records of topic t include 2 tombstones`},
 	} {
 		a, _, err := surveyed(masker(t, "value.a"), true, append(c.copies, people...))

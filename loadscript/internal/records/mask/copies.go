@@ -8,6 +8,7 @@ import (
 	"hash/maphash"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -143,8 +144,7 @@ func (m *Masker) count(at *place, o *original, own bool) {
 	c.addresses.add(m.record, o.address)
 }
 
-// remedy says what to do about the copies at some places. Its flags name the topic, because a path such as key would
-// otherwise also admit the copies in all other topics.
+// remedy says what to do about the copies at some places.
 func remedy(places ...*place) string {
 	rule := places[0].withTopic()
 	if places[0].name == "*" { // A mask does not reach the keys of a map.
@@ -152,12 +152,30 @@ func remedy(places ...*place) string {
 	}
 	var flags []string
 	for _, at := range places {
-		if flag := fmt.Sprintf("--allow-copies %q", at.withTopic()); !slices.Contains(flags, flag) {
+		if flag := allowFlag(at); !slices.Contains(flags, flag) {
 			flags = append(flags, flag)
 		}
 	}
 	if len(flags) == 1 {
-		return fmt.Sprintf("mask %q too, or, if that is a coincidence, keep it with %s", rule, flags[0])
+		return fmt.Sprintf("mask %s too, or, if that is a coincidence, keep it with %s", quote(rule), flags[0])
 	}
-	return fmt.Sprintf("mask each such field too, as in %q, or, if it is a coincidence, keep it with its flag: %s", rule, strings.Join(flags, " "))
+	return fmt.Sprintf("mask each such field too, as in %s, or, if it is a coincidence, keep it with its flag: %s",
+		quote(rule), strings.Join(flags, " "))
+}
+
+// allowFlag returns the flag that keeps the copies at a place and no others. A path without its topic would also apply to
+// the other topics, and the name of a rule would allow the rule's originals everywhere.
+func allowFlag(at *place) string {
+	for at.isRule && at.parent != nil {
+		at = at.parent
+	}
+	return "--allow-copies " + quote(at.withTopic())
+}
+
+// quote quotes a path so that a shell does not expand it, as it would "value.$ref".
+func quote(path string) string {
+	if strings.ContainsAny(path, "$`!") {
+		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	}
+	return strconv.Quote(path)
 }

@@ -37,6 +37,8 @@ type place struct {
 	records      tally
 	copies       map[*activeRule]*copies
 	allowsCopies bool
+	// isRule says that a rule has the same topic and path, as one for the values of a map has for its keys.
+	isRule bool
 }
 
 // The keys of a map can all differ. The names that exceed maxChildren become *, and maxPlaces limits a whole topic.
@@ -109,6 +111,7 @@ func (m *Masker) newPlace(parent *place, name string) *place {
 	p := &place{topic: m.opts.Topic, parent: parent, name: name, children: map[string]*place{}, copies: map[*activeRule]*copies{}}
 	p.allowsCopies = (parent != nil && parent.allowsCopies) ||
 		slices.ContainsFunc(m.opts.AllowCopies, p.isNamed)
+	p.isRule = slices.ContainsFunc(m.rules, func(r activeRule) bool { return r.isNamed(p.withTopic()) })
 	m.places = append(m.places, p)
 	return p
 }

@@ -47,8 +47,11 @@ type Masker struct {
 	// copied describes a copy of hidden data in the current record, or is nil.
 	copied  error
 	omitted tally
-	// omittedTombstones also counts those that cannot be masked.
-	omittedTombstones int
+	// skipped counts the records that cannot be masked, and omittedTombstones those of both kinds. firstSkip and firstCopy
+	// are the first reasons.
+	firstSkip, firstCopy error
+	skipped              int64
+	omittedTombstones    int
 	// words and found are buffers of the search.
 	words []word
 	found []original
@@ -327,10 +330,22 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		for i := first; i < len(m.left) && c.isPositional(); i++ {
 			m.positional[p] |= m.left[i].contains()
 		}
-		// Protobuf that is not encoded again keeps the fields that its schema does not declare.
 		if state == untouched && c.format() == schema.Protobuf {
-			m.left = append(m.left, field{at: root, text: data})
+			m.collectUndeclared(c, data, root)
 		}
+	}
+}
+
+// collectUndeclared adds a Protobuf message that is not encoded again, and so keeps the fields that its schema does not
+// declare. Those have no names, so they share a place.
+func (m *Masker) collectUndeclared(c *Codec, data []byte, root *place) {
+	if found, _ := m.originalsIn(data); len(found) == 0 {
+		return
+	}
+	// Without such fields, the message would only repeat the copies in the declared ones.
+	if declared, err := c.Encode(nil); err != nil || len(declared) != len(data) {
+		_, at := m.child(nil, root, []byte("*"))
+		m.left = append(m.left, field{at: at, text: data})
 	}
 }
 

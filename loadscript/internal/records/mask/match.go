@@ -60,8 +60,8 @@ func (m *Masker) search(list []original, forms [][]byte) (found []original, own 
 // compounds matches the values whose groups of digits mean nothing alone.
 var compounds = regexp.MustCompile(`\b(?:` + strings.Join([]string{
 	uuidPattern,
-	`(?:19|20)\d\d[-/]\d\d[-/]\d\d(?:[t ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:[-+]\d\d:?\d\d)?)?`, // ISO 8601
-	`\d\d?(?:/\d\d?/| (?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec) )(?:19|20)\d\d\b`,    // other dates
+	`(?:19|20)\d\d[-/]\d\d[-/]\d\d(?:[t ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:[-+]\d\d:?\d\d)?|\D|$)`, // ISO 8601
+	`\d\d?(?:/\d\d?/| (?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec) )(?:19|20)\d\d\b`,        // other dates
 	`\d+(?:\.\d+)+`, // a decimal or a version
 }, "|") + `)`)
 
