@@ -4,7 +4,8 @@ TAGS      := iouring
 LDFLAGS   := -checklinkname=0
 PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/wiredump ./tools/governor ./tools/preflight
 MODULE     = $(shell $(GO) list -m)
-TOOL       = $(GO) tool -modfile=tools/dev/go.mod
+# `go tool` would ignore the compiler flags in GOFLAGS, and so compile the standard library a second time.
+TOOL       = $(GO) run -modfile=tools/dev/go.mod
 PROGRESS  := sh tools/dev/progress.sh
 .DEFAULT_GOAL := help
 
@@ -311,7 +312,7 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects side effe
 	$(GO) vet -C bench/peers -tags $(TAGS),e2e ./...
 	$(GO) vet -C tools/dev ./...
 	$(GO) vet -tags= ./engine/internal/uring
-	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) staticcheck -tags $(TAGS),e2e,clients,platforms ./...
+	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) honnef.co/go/tools/cmd/staticcheck -tags $(TAGS),e2e,clients,platforms ./...
 
 ##@ More checks and generated files
 # Each directory is checked by itself, because their files share names.

@@ -27,7 +27,7 @@ benchmark-compare: ## paired runs of this tree and the baseline, 3 to 12 minutes
 	@rm -f bin/compare/*.txt
 	@$(VERSUS) -base $(BASELINE) -out bin/compare -limit $(LIMIT) -margin $(MARGIN) $(if $(value REMOVED),-removed '$(value REMOVED)'); \
 		verdict=$$?; test -f bin/compare/new.txt && \
-		$(TOOL) benchstat bin/compare/base.txt bin/compare/new.txt >bin/compare/benchstat.txt && exit $$verdict
+		$(TOOL) golang.org/x/perf/cmd/benchstat bin/compare/base.txt bin/compare/new.txt >bin/compare/benchstat.txt && exit $$verdict
 
 .PHONY: benchmark-release
 benchmark-release: BENCHTIME ?= 500ms

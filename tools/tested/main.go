@@ -35,15 +35,15 @@ func main() {
 	os.Exit(code)
 }
 
-// buildGotestsum returns the path of gotestsum in the build cache.
+// buildGotestsum builds gotestsum into bin/, and returns its path. `go tool` would ignore the compiler flags in GOFLAGS,
+// and so compile the standard library a second time.
 func buildGotestsum(root string) (string, error) {
-	cmd := exec.Command("go", "tool", "-modfile=tools/dev/go.mod", "-n", "gotestsum")
+	cmd := exec.Command("go", "build", "-modfile=tools/dev/go.mod", "-o", "bin/", "gotest.tools/gotestsum")
 	cmd.Dir, cmd.Stderr = root, os.Stderr
-	path, err := cmd.Output()
-	if err != nil {
+	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("build gotestsum: %w", err)
 	}
-	return strings.TrimSpace(string(path)), nil
+	return filepath.Abs(filepath.Join(root, "bin", "gotestsum"))
 }
 
 type runner struct {

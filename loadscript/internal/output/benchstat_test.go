@@ -18,7 +18,7 @@ import (
 
 // benchstat returns a command that prints CSV.
 func benchstat(t *testing.T, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"tool", "benchstat", "-format", "csv"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"run", "golang.org/x/perf/cmd/benchstat", "-format", "csv"}, args...)...)
 	cmd.Dir = filepath.Join(testenv.Root(), "tools", "dev")
 	return cmd
 }
