@@ -32,6 +32,8 @@ func script(name, repo string, all []block, slow bool) string {
 	var s strings.Builder
 	s.WriteString("set -eu -o pipefail\nbackground= others= guide_dir=$PWD\n" +
 		"bin/preflight() { command bin/preflight \"$@\" || test $? = 1; }\n" + // the host need not pass its checks
+		// `go tool` ignores the compiler flags in GOFLAGS, and so would compile the standard library again for pprof.
+		"go() { if [ \"$1 ${2-}\" = 'tool pprof' ]; then set -- run cmd/pprof \"${@:3}\"; fi; command go \"$@\"; }\n" +
 		"runs() { jobs -pr | grep -qx $1; }\n" + // the PID of an exited process may have been reused
 		"trap 'for p in $background; do if runs $p; then kill -TERM $p; wait $p || true; fi; done\n" +
 		"for p in $others; do if runs $p; then kill -KILL $p; wait $p || true; fi; done' EXIT\n")
