@@ -44,7 +44,7 @@ func startCompactedOrders(t *testing.T, replicas []int32, set ...string) compact
 		t.Fatal(altered, err)
 	}
 	harness.ProduceRecords(t, cl, kgo.KeyStringRecord("kept", "1"), kgo.KeyStringRecord("deleted", "old value"))
-	c.old = c.Snapshot(1)
+	c.old = snapshotWith(c.OrdersCluster, 1, "old value")
 	harness.ProduceRecords(t, cl, &kgo.Record{Key: []byte("deleted")}, kgo.KeyStringRecord("later", "1"))
 	testenv.Eventually(t, "all replicas remove the tombstone", func() bool {
 		harness.ProduceRecords(t, cl, kgo.KeyStringRecord("busy", "x"))

@@ -2,6 +2,7 @@ package durability
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"path"
@@ -31,7 +32,7 @@ func startDiverged(t *testing.T) *harness.OrdersCluster {
 	cl := c.Client(kgo.DefaultProduceTopic("later"), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	harness.Must(t, cl.ProduceSync(harness.Context(t), kgo.StringRecord(lostValue)).FirstErr())
 	cl.Close()
-	c.ReplaceDisks(first, second, c.Snapshot(2))
+	c.ReplaceDisks(first, second, snapshotWith(c, 2, lostValue, c.Acked[len(c.Acked)-1]))
 	c.StartSome(0, 1)
 	return c
 }
@@ -115,7 +116,7 @@ func TestDivergedReplicaStartsOver(t *testing.T) {
 	}
 	first, second := c.Snapshot(0), c.Snapshot(1)
 	writeInEpoch(lostValue)
-	c.ReplaceDisks(first, second, c.Snapshot(2))
+	c.ReplaceDisks(first, second, snapshotWith(c, 2, lostValue))
 	c.StartSome(0, 1)
 	c.AwaitISR(2)
 	const value = "a record of the quorum's history"
@@ -142,6 +143,20 @@ func wantLostValueSetAside(c *harness.OrdersCluster, when string) {
 	if live, kept := logHolds(fs, path.Join(dir, "later-0"), lostValue), setAsideHolds(fs, dir, "later-0", lostValue); live || !kept {
 		c.T.Fatalf("%s, the lost topic's record is in a live log: %t; set aside: %t", when, live, kept)
 	}
+}
+
+// snapshotWith returns a snapshot of a broker's disk that has the values. Their acknowledgement does not prove that,
+// because one of three replicas may flush later.
+func snapshotWith(c *harness.OrdersCluster, i int, values ...string) (mem *disk.Mem) {
+	c.T.Helper()
+	for _, value := range values {
+		testenv.Eventually(c.T, fmt.Sprintf("broker %d has flushed %q", i+1, value), func() bool {
+			mem = c.Snapshot(i)
+			logs, _ := mem.ReadDir(c.Dirs[i]) // the commit log is one of them
+			return slices.ContainsFunc(logs, func(e disk.Entry) bool { return logHolds(mem, path.Join(c.Dirs[i], e.Name), value) })
+		})
+	}
+	return mem
 }
 
 // logHolds reports whether a file in a log's directory contains a text.

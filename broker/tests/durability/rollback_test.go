@@ -21,7 +21,7 @@ func TestRolledBackReplicaIsNotElected(t *testing.T) {
 	c.Write()
 	old := c.Snapshot(0)
 	c.Write()
-	c.ReplaceDisks(old, c.Snapshot(1), c.Snapshot(2))
+	c.ReplaceDisks(old, snapshotWith(c, 1, c.Acked[len(c.Acked)-1]), c.Snapshot(2))
 	c.StartSome(0, 1)
 	c.AwaitISR(2)
 	c.Verify()
