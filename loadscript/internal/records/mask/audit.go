@@ -177,7 +177,7 @@ func (m *Masker) records() string {
 	return fmt.Sprintf("%s of topic %s", text.Plural(int(m.record), "record"), m.opts.Topic)
 }
 
-// omitsTooMany reports whether the rest of the records would no longer be the topic's traffic.
+// omitsTooMany reports whether the remaining records would no longer be the topic's traffic.
 func (m *Masker) omitsTooMany() bool {
 	n := m.omitted.n + m.skipped
 	return n > 1 && 10*n >= m.record
