@@ -57,16 +57,25 @@ func TestCallsEndWhenPeerIsFenced(t *testing.T) {
 }
 
 // proxyToUnready starts ProxyUnacknowledged between the two nodes that are not the controller. It returns when three
-// connections to the target have failed. result waits for the end of the call.
-func proxyToUnready(t *testing.T) (controller, asker, target *node, result func() ([]byte, error)) {
+// connections to the target have failed. result waits for the call, which must end by itself within the timeout.
+func proxyToUnready(t *testing.T, timeout time.Duration) (controller, asker, target *node, result func() ([]byte, error)) {
 	nodes := startVoters(t, nil)
 	controller = activeController(nodes)
 	asker, target = nodes[controller.id%3], nodes[(controller.id+1)%3]
 	asker.until("the target is there", fenced(target.id, false))
 
 	target.unready.Store(true)
-	result = sync.OnceValues(func() ([]byte, error) { return asker.proxyUnacknowledged(t.Context(), target) })
-	go result()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	t.Cleanup(cancel)
+	call := sync.OnceValues(func() ([]byte, error) { return asker.proxyUnacknowledged(ctx, target) })
+	go call()
+	result = func() ([]byte, error) {
+		response, err := call()
+		if ctx.Err() != nil {
+			t.Errorf("only its context ended the call: %v", err)
+		}
+		return response, err
+	}
 	testenv.Eventually(t, "three connections have failed", func() bool { return target.ignored.Load() >= 3 })
 	return controller, asker, target, result
 }
@@ -78,7 +87,7 @@ func (n *node) proxyUnacknowledged(ctx context.Context, target *node) ([]byte, e
 // A client with acks=0 never repeats a request, so its broker does, but only while the request is certainly unsent.
 func TestAnUnsentRequestIsProxiedAgain(t *testing.T) {
 	t.Parallel()
-	_, asker, target, result := proxyToUnready(t)
+	_, asker, target, result := proxyToUnready(t, 2*time.Minute)
 	target.unready.Store(false)
 	if got, err := result(); err != nil || string(got) != "User:a: write" {
 		t.Errorf("after failed connections: got %q, %v", got, err)
@@ -92,19 +101,16 @@ func TestAnUnsentRequestIsProxiedAgain(t *testing.T) {
 
 func TestAnUnsentRequestIsNotProxiedAgainToAFencedBroker(t *testing.T) {
 	t.Parallel()
-	controller, asker, target, _ := proxyToUnready(t)
+	// This timeout comes before the limit on the attempts, so only the fence can end them earlier.
+	controller, asker, target, result := proxyToUnready(t, 25*time.Second)
 	target.stop()
 	target.begin() // it listens again, but does not register
 	testenv.Eventually(t, "it is fenced", func() bool {
 		controller.c.Controller.Exited(target.id) // instead of waiting for the session timeout
 		return fenced(target.id, true)(asker.store.Image())
 	})
-
-	// This deadline comes before the limit on the attempts, so only the fence can end them earlier.
-	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
-	defer cancel()
-	if got, err := asker.proxyUnacknowledged(ctx, target); err == nil || ctx.Err() != nil {
-		t.Errorf("got %q, %v, and the caller says %v", got, err, ctx.Err())
+	if got, err := result(); err == nil {
+		t.Errorf("got %q", got)
 	}
 }
 
@@ -113,7 +119,7 @@ func TestTheAttemptsToProxyAnUnsentRequestEnd(t *testing.T) {
 		t.Skip("it takes half a minute; set TEST_NIGHTLY=1")
 	}
 	t.Parallel()
-	_, asker, target, result := proxyToUnready(t)
+	_, asker, target, result := proxyToUnready(t, 2*time.Minute)
 	if got, err := result(); err == nil || !fenced(target.id, false)(asker.store.Image()) {
 		t.Errorf("got %q, %v; want an error for a broker that is not fenced", got, err)
 	}
