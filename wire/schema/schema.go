@@ -16,6 +16,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
+	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/internal/shape"
@@ -258,6 +260,20 @@ func (s *Schema) Decode(dst []byte, f Frame) ([]byte, error) {
 		return dst, err
 	}
 	return s.format.decode(dst, body, indexes)
+}
+
+// RawValues returns proto.Message.RawValues of a Protobuf record. The other types have none.
+func (s *Schema) RawValues(f Frame) (iter.Seq[[]byte], error) {
+	file, isProto := s.format.(protoFormat)
+	indexes, body, err := f.split(s.kind)
+	if !isProto || err != nil {
+		return slices.Values([][]byte{}), err
+	}
+	m, err := file.MessageAt(indexes)
+	if err != nil {
+		return nil, err
+	}
+	return m.RawValues(body), nil
 }
 
 // Layout describes the documents that Decode writes. For a JSON Schema, it describes the valid ones.

@@ -175,7 +175,7 @@ func TestARecordWithARareCopyIsOmitted(t *testing.T) {
 		{"4711", `{"b":"2027-01-09 10:00:00 login 4711"}`, true},
 		{"4711", `{"b":"2027/01/09/4711"}`, true},
 		{"4711", `{"b":"2027/01/4711"}`, true},
-		{"2027", `{"b":["2027-01-09","2027-01-09Z"]}`, false},
+		{"2027", `{"b":["2027-01-09","2027-01-09Z","Jan 9, 2027","9 January 2027","09/Jan/2027:10:00","09-01-2027"]}`, false},
 		{"v1.2.3", `{"b":"v1.2.3"}`, true},
 		{"ab 1.5", `{"b":"for ab 1.5"}`, true},
 		{"12.50", `{"b":12.50}`, true},
@@ -232,16 +232,31 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 	}
 }
 
-// Protobuf is also searched as a whole, for the fields that its schema does not declare.
-func TestTheFlagForAProtobufFieldKeepsNoOtherCopy(t *testing.T) {
-	const message = id + "\x0e\x00"
-	records := append(numbered(0, 100, message+"\x0a\x01x\x12\x01x|Real#"),
-		message+"\x0a\x05Real1|k", message+"\x12\x05Real2|k", message+"\x2a\x05Real3|k")
-	for allowed, want := range map[string][]int{"": {100, 101, 102}, "t:value.name": {101, 102}, "t:value.*": {100, 101}} {
+// Protobuf that is not masked keeps the values that its document lacks.
+func TestACopyInProtobufIsReportedAtOnePlace(t *testing.T) {
+	const message, hidden = id + "\x0f\x00", "t:value.(undeclared)"
+	for name, c := range map[string]struct{ body, want string }{
+		"declared":                   {"\x0a\x05Real1", "t:value.name"},
+		"beside unpacked numbers":    {"\x0a\x05Real1\x18\x01\x18\x02\x18\x03", "t:value.name"},
+		"beside an undeclared field": {"\x0a\x05Real1\x2a\x01x", "t:value.name"},
+		"beside packed numbers":      {"\x0a\x05Real1\x1a\x044839", "t:value.name"},
+		"nested":                     {"\x12\x07\x0a\x05Real1", "t:value.inner.name"},
+		"undeclared":                 {"\x2a\x05Real1", hidden},
+		"before a tag like a digit":  {"\x2a\x05Real1\x38\x01", hidden},
+		"undeclared and nested":      {"\x12\x09\x2a\x05Real1\x38\x01", hidden},
+		"in an undeclared message":   {"\x2a\x09\x0a\x05Real1\x38\x01", hidden},
+		"an undeclared integer":      {"\x28\xe7\x25", hidden},
+		"of another wire type":       {"\x3a\x05Real1", hidden},
+		"overwritten":                {"\x0a\x05Real1\x0a\x01x", hidden},
+	} {
+		records := append(numbered(0, 100, message+"\x0a\x01x\x12\x03\x0a\x01x|Real#"), message+"|4839", message+c.body+"|k")
 		o := masker(t, "key").opts
-		o.AllowCopies = strings.Fields(allowed)
-		if _, omitted, err := surveyed(New(o), false, records); err != nil || !slices.Equal(omitted, want) {
-			t.Errorf("%q: omitted %v; %v", allowed, omitted, err)
+		if got := judged(New(o), records); strings.Count(got, "--allow-copies") != 1 || !strings.Contains(got, quote(c.want)) {
+			t.Errorf("%s: got %s", name, got)
+		}
+		o.AllowCopies = []string{c.want}
+		if _, omitted, err := surveyed(New(o), false, records); err != nil || len(omitted) > 0 {
+			t.Errorf("%s: with its flag, omitted %v; %v", name, omitted, err)
 		}
 	}
 }

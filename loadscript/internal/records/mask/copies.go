@@ -8,7 +8,6 @@ import (
 	"hash/maphash"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -146,9 +145,12 @@ func (m *Masker) count(at *place, o *original, own bool) {
 
 // remedy says what to do about the copies at some places.
 func remedy(places ...*place) string {
-	rule := places[0].withTopic()
-	if places[0].name == "*" { // A mask does not reach the keys of a map.
-		rule = places[0].parent.withTopic() + "={}"
+	rule := quote(places[0].withTopic())
+	switch places[0].name {
+	case "*": // A mask does not reach the keys of a map.
+		rule = quote(places[0].parent.withTopic() + "={}")
+	case undeclared: // Encoding the message again drops them.
+		rule = "any declared field of " + quote(places[0].parent.withTopic())
 	}
 	var flags []string
 	for _, at := range places {
@@ -157,14 +159,13 @@ func remedy(places ...*place) string {
 		}
 	}
 	if len(flags) == 1 {
-		return fmt.Sprintf("mask %s too, or, if that is a coincidence, keep it with %s", quote(rule), flags[0])
+		return fmt.Sprintf("mask %s too, or, if that is a coincidence, keep it with %s", rule, flags[0])
 	}
-	return fmt.Sprintf("mask each such field too, as in %s, or, if it is a coincidence, keep it with its flag: %s",
-		quote(rule), strings.Join(flags, " "))
+	return fmt.Sprintf("mask each such field too, as in %s, or, if it is a coincidence, keep it with its flag: %s", rule, strings.Join(flags, " "))
 }
 
-// allowFlag returns the flag that keeps the copies at a place and no others. A path without its topic would also apply to
-// the other topics, and the name of a rule would allow the rule's originals everywhere.
+// allowFlag returns the flag that keeps only the copies at and below a place. A path without its topic would also apply
+// to the other topics, and the name of a rule would allow the rule's originals everywhere.
 func allowFlag(at *place) string {
 	for at.isRule && at.parent != nil {
 		at = at.parent
@@ -172,10 +173,10 @@ func allowFlag(at *place) string {
 	return "--allow-copies " + quote(at.withTopic())
 }
 
-// quote quotes a path so that a shell does not expand it, as it would "value.$ref".
+// quote quotes a path for a shell, which would expand "value.$ref".
 func quote(path string) string {
-	if strings.ContainsAny(path, "$`!") {
+	if strings.ContainsAny(path, "$`!\"\\") {
 		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 	}
-	return strconv.Quote(path)
+	return `"` + path + `"`
 }

@@ -36,6 +36,7 @@ var definitions = map[byte]registryclient.Version{
 	11: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]}]}`},
 	12: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]},{"name":"who","type":"bytes"}]}`},
 	14: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; bytes who = 2; int32 n = 3; int32 m = 4; }`},
+	15: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; A inner = 2; repeated int32 n = 3; int32 m = 7; }`},
 }
 
 func masker(t testing.TB, paths string) *Masker {
@@ -103,7 +104,7 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"of Protobuf bytes":             {paths: "value.who", key: "$", value: id + "\x0e\x00\x12\x0d$", refusal: "key has a copy"},
 	"its own constant":              {paths: `value.name="Besançon-Est"`, value: id + "\x0b\x02\x1aBesançon-Est", want: id + "\x0b\x02\x1aBesançon-Est"},
 	"in a key of a map":             {value: `{"email":"$","by":{"$":1}}`, refusal: "value.by.* has a copy"},
-	"in an undeclared":              {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: "value.* has a copy"},
+	"in an undeclared":              {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: `any declared field of "t:value"`},
 	"a word of a text":              {value: `{"email":"real","b":"a real b"}`, refusal: "value.b has a copy"},
 	"a part of a word":              {paths: "value.a=0", value: `{"a":"user","b":"users"}`, want: `{"a":0,"b":"users"}`},
 	"copy in a header":              {header: "h=$", value: `{"email":"$"}`, refusal: "header.h has a copy"},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -47,11 +48,11 @@ type Masker struct {
 	// copied describes a copy of hidden data in the current record, or is nil.
 	copied  error
 	omitted tally
-	// skipped counts the records that cannot be masked, and omittedTombstones those of both kinds. firstSkip and firstCopy
-	// are the first reasons.
-	firstSkip, firstCopy error
+	// skipped counts the records that cannot be masked. firstSkip is the first reason, and firstCopy the first copied.
 	skipped              int64
-	omittedTombstones    int
+	firstSkip, firstCopy error
+	// omittedTombstones counts the tombstones among the omitted and the skipped records.
+	omittedTombstones int
 	// words and found are buffers of the search.
 	words []word
 	found []original
@@ -331,21 +332,39 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 			m.positional[p] |= m.left[i].contains()
 		}
 		if state == untouched && c.format() == schema.Protobuf {
-			m.collectUndeclared(c, data, root)
+			values, _ := c.schema.RawValues(c.frame) // Decode has accepted the frame.
+			m.collectUndeclared(values, m.left[first:], root)
 		}
 	}
 }
 
-// collectUndeclared adds a Protobuf message that is not encoded again, and so keeps the fields that its schema does not
-// declare. Those have no names, so they share a place.
-func (m *Masker) collectUndeclared(c *Codec, data []byte, root *place) {
-	if found, _ := m.originalsIn(data); len(found) == 0 {
+// undeclared names the place of the Protobuf fields that their schema does not declare.
+const undeclared = "(undeclared)"
+
+// collectUndeclared adds to m.left the raw values with an original that no declared field has. Protobuf that is not
+// encoded again keeps such values, although its document lacks them.
+func (m *Masker) collectUndeclared(values iter.Seq[[]byte], declared []field, root *place) {
+	var copies [][]byte
+	for value := range values {
+		if found, _ := m.originalsIn(value); len(found) > 0 {
+			copies = append(copies, value)
+		}
+	}
+	if len(copies) == 0 {
 		return
 	}
-	// Without such fields, the message would only repeat the copies in the declared ones.
-	if declared, err := c.Encode(nil); err != nil || len(declared) != len(data) {
-		_, at := m.child(nil, root, []byte("*"))
-		m.left = append(m.left, field{at: at, text: data})
+	inDeclared := map[string]bool{}
+	for _, f := range declared {
+		found, _ := m.originalsIn(f.text)
+		for _, o := range found {
+			inDeclared[string(o.text)] = true
+		}
+	}
+	for _, value := range copies {
+		if found, _ := m.originalsIn(value); slices.ContainsFunc(found, func(o original) bool { return !inDeclared[string(o.text)] }) {
+			_, at := m.child(nil, root, []byte(undeclared))
+			m.left = append(m.left, field{at: at, text: value})
+		}
 	}
 }
 

@@ -57,11 +57,14 @@ func (m *Masker) search(list []original, forms [][]byte) (found []original, own 
 	return list, own
 }
 
+const month = `(?:jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:tember)?|oct(?:ober)?|(?:nov|dec)(?:ember)?)`
+
 // compounds matches the values whose groups of digits mean nothing alone.
 var compounds = regexp.MustCompile(`\b(?:` + strings.Join([]string{
 	uuidPattern,
 	`(?:19|20)\d\d[-/]\d\d[-/]\d\d(?:[t ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:[-+]\d\d:?\d\d)?|\D|$)`, // ISO 8601
-	`\d\d?(?:/\d\d?/| (?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec) )(?:19|20)\d\d\b`,        // other dates
+	`\d\d?(?:[-/]\d\d?[-/]|[-/ ]` + month + `[-/ ])(?:19|20)\d\d\b`,                                // dates that end with the year
+	month + ` \d\d?, (?:19|20)\d\d\b`,
 	`\d+(?:\.\d+)+`, // a decimal or a version
 }, "|") + `)`)
 
