@@ -20,6 +20,7 @@ const (
 var (
 	errClosed       = errors.New("the broker is shutting down")
 	errNoController = errors.New("the cluster has no controller")
+	errNoResponse   = errors.New("the leader of _schemas did not respond in time")
 )
 
 // logEndResult is the leader's answer to a barrier.
@@ -31,7 +32,7 @@ type logEndResult struct {
 // Barrier returns when the local state has every write that was acknowledged before the call.
 func (r *Registry) Barrier(ctx context.Context) error {
 	r.start()
-	err := errNoLeader
+	err := errNoResponse
 	for {
 		at, answer := r.route(), make(chan logEndResult, 1)
 		if !r.barriers.Add(struct{}{}, answer) {

@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/testsupport/harness"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire/schema"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,7 +32,7 @@ func TestSchemasValidation(t *testing.T) {
 	if err := b.AlterTopic("plain", strategy+"com.example.Custom"); !errors.Is(err, kerr.InvalidConfig) {
 		t.Errorf("an unknown strategy: %v", err)
 	}
-	if got := produceRaw(t, cl, "orders", harness.Batch(-1, -1, -1,
+	if got := produceValidated(t, cl, "orders", harness.Batch(-1, -1, -1,
 		string(harness.FrameWithSchemaID(1)))); got.ErrorCode != kerr.InvalidRecord.Code {
 		t.Errorf("with an unused registry: %+v", got)
 	}
@@ -79,7 +80,7 @@ func TestSchemasValidation(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := produceRaw(t, cl, test.topic, plain.Recoded(packed, compression))
+			got := produceValidated(t, cl, test.topic, plain.Recoded(packed, compression))
 			index, reason, _ := strings.Cut(test.invalid, " ")
 			if test.invalid == "" && got.ErrorCode != 0 || test.invalid != "" && (got.ErrorCode != kerr.InvalidRecord.Code ||
 				len(got.ErrorRecords) != 1 || fmt.Sprint(got.ErrorRecords[0].RelativeOffset) != index ||
@@ -94,6 +95,16 @@ func TestSchemasValidation(t *testing.T) {
 	if got := harness.ReadValues(t, b.Client(kgo.ConsumeTopics("keyed")), 1)[0]; got != "text" {
 		t.Errorf("a validated and recompressed record has the value %q", got)
 	}
+}
+
+// produceValidated is produceRaw that retries, as producers do, if a busy broker could not consult its registry in time.
+func produceValidated(t *testing.T, cl *kgo.Client, topic string, records []byte) (got kmsg.ProduceResponseTopicPartition) {
+	t.Helper()
+	testenv.Eventually(t, "the registry is available", func() bool {
+		got = produceRaw(t, cl, topic, records)
+		return got.ErrorCode != kerr.NotEnoughReplicas.Code
+	})
+	return got
 }
 
 // A cluster's external registry keeps its topic. The built-in one reads it, writes it only once it is adopted, and
