@@ -3,7 +3,6 @@ package mask
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"regexp"
@@ -99,12 +98,9 @@ func (c *copies) frequency(at *place, rule *activeRule) string {
 	return ""
 }
 
-// findCopies searches the unmasked fields of a record with the given size for its originals and for those of the index.
+// findCopies searches the unmasked fields of a record for its originals and for those of the index.
 // It sets m.copied if the record must not be passed on, and fails if that copy also ends the pass.
-func (m *Masker) findCopies(size int64) error {
-	if int64(len(m.originals))*size > maxSearch {
-		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
-	}
+func (m *Masker) findCopies() error {
 	for _, f := range m.left {
 		f.at.records.add(m.record, f.kind != 0)
 		if len(f.text) < minWholeCopy || f.kind == kindBoolean || f.at.allowsCopies {
