@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/internal/textfile"
 )
 
@@ -250,5 +251,5 @@ func ShellQuote(path string) string {
 	case plain.MatchString(path):
 		return path
 	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return text.SingleQuote(path)
 }

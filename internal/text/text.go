@@ -1,7 +1,13 @@
-// Package text has the text helpers that the programs share: plurals, lists and edit distance.
+// Package text has the text helpers that the programs share: plurals, lists, quoting and edit distance.
 package text
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
+
+// SingleQuote returns a word that a POSIX shell reads as s.
+func SingleQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // Plural returns n followed by noun, with an "s" appended unless n is 1.
 func Plural(n int, noun string) string {

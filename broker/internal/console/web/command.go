@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
@@ -16,7 +18,7 @@ func quote(word string) string {
 	case shellSafe.MatchString(word):
 		return word
 	case visible(word):
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		return text.SingleQuote(word)
 	}
 	var out strings.Builder
 	for _, b := range []byte(word) {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Short texts recur by chance. An original of minCopy bytes counts as a copy anywhere in a field, and one of minWholeCopy
@@ -172,7 +174,7 @@ func allowFlag(at *place) string {
 // quote quotes a path for a shell, which would expand "value.$ref".
 func quote(path string) string {
 	if strings.ContainsAny(path, "$`!\"\\") {
-		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+		return text.SingleQuote(path)
 	}
 	return `"` + path + `"`
 }
