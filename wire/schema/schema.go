@@ -16,8 +16,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"iter"
-	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/internal/shape"
@@ -262,18 +260,16 @@ func (s *Schema) Decode(dst []byte, f Frame) ([]byte, error) {
 	return s.format.decode(dst, body, indexes)
 }
 
-// RawValues returns proto.Message.RawValues of a Protobuf record. The other types have none.
-func (s *Schema) RawValues(f Frame) (iter.Seq[[]byte], error) {
+// Declares reports whether the document of a record that Decode accepts has all its data. Only Protobuf can have more;
+// see proto.Message.Declares.
+func (s *Schema) Declares(f Frame) bool {
 	file, isProto := s.format.(protoFormat)
 	indexes, body, err := f.split(s.kind)
 	if !isProto || err != nil {
-		return slices.Values([][]byte{}), err
+		return err == nil
 	}
 	m, err := file.MessageAt(indexes)
-	if err != nil {
-		return nil, err
-	}
-	return m.RawValues(body), nil
+	return err == nil && m.Declares(body)
 }
 
 // Layout describes the documents that Decode writes. For a JSON Schema, it describes the valid ones.

@@ -248,6 +248,31 @@ func TestARareCopyIsNeitherWrittenNorSent(t *testing.T) {
 	replay(`replay("c", speed = "max", mask = ["value.name"])`, warning)
 }
 
+func TestUndeclaredProtobufFieldsArePassedOnOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	const declared = "\x00\x00\x00\x00\x01\x00\x0a\x02ab"
+	const undeclared, allow = declared + "\x2a\x03Ada", " --allow-copies t:value.(undeclared)"
+	registry := listRegistry(t, registered{Subject: "t-value", Type: "PROTOBUF", Schema: `syntax = "proto3"; message M { string a = 1; }`})
+	c, d := newTopicCluster(t, kgo.KeyStringRecord("k", declared), kgo.KeyStringRecord("k", undeclared)), replayDir{t, t.TempDir()}
+	const refusal, masked = `offset 1 of t/0 .* does not declare.*"t:value.\(undeclared\)"`, `replay("c", speed = "max", mask = ["key"])`
+	replay := func(line string, code plan.ExitCode, output string, want ...string) {
+		t.Helper()
+		staging := stagingCluster(t, 1)
+		staging.expect(line+registry, code, output)
+		if got := staging.records(); !slices.EqualFunc(got, want, func(r *kgo.Record, value string) bool { return string(r.Value) == value }) {
+			t.Errorf("%s sent %+v", line, got)
+		}
+	}
+	c.expect(d.capture()+registry+" --mask key", plan.ExitConfig, refusal+".*no file was written")
+	c.expect(d.capture()+registry+" --mask key --skip-unmaskable", plan.ExitPass, "omits 1 of 2")
+	replay(d.run(`replay("c", speed = "max")`), plan.ExitPass, "", declared)
+
+	c.expect(d.capture()+registry, plan.ExitPass, "")
+	replay(d.run(masked), plan.ExitScript, refusal)
+	replay(d.run(masked)+" --skip-unmaskable", plan.ExitPass, "omits 1 of 2", declared)
+	replay(d.run(masked)+allow, plan.ExitPass, `unmasked in topic t: value.\(undeclared\), value.a`, declared, undeclared)
+}
+
 func TestFieldsEditsWhatItCanAndWarnsOfTheRest(t *testing.T) {
 	t.Parallel()
 	c, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}

@@ -99,12 +99,14 @@ func (m *Message) Decode(dst, body []byte) (out []byte, err error) {
 	return buf.Bytes(), nil
 }
 
+const anyName = "google.protobuf.Any"
+
 // chargeAny charges for the messages packed in google.protobuf.Any values, which protojson decodes without a limit.
 func (m *Message) chargeAny(budget *budget, v protoreflect.Message, depth int) (err error) {
 	if depth > limit.Depth {
 		return limit.ErrValue
 	}
-	if fields := v.Descriptor().Fields(); v.Descriptor().FullName() == "google.protobuf.Any" {
+	if fields := v.Descriptor().Fields(); v.Descriptor().FullName() == anyName {
 		url, packed := v.Get(fields.ByNumber(1)).String(), v.Get(fields.ByNumber(2)).Bytes()
 		if url == "" {
 			return nil

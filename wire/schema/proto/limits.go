@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -279,25 +278,14 @@ func (u *budget) charge(b []byte, m protoreflect.MessageDescriptor, types extens
 		}
 	}
 	for len(b) > 0 && u.steps >= 0 {
-		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			break
-		}
-		size := protowire.ConsumeFieldValue(number, kind, b[n:])
+		number, _, value, size := consumeField(b)
 		if size < 0 {
 			break
 		}
-		value := b[n : n+size]
-		b, u.steps = b[n+size:], u.steps-1
-		field := m.Fields().ByNumber(number)
-		if field == nil && m.ExtensionRanges().Has(number) {
-			if x, err := types.FindExtensionByNumber(m.FullName(), number); err == nil {
-				field = x.TypeDescriptor()
-				u.steps -= len(field.FullName()) / 16
-			}
-		}
-		if kind == protowire.BytesType {
-			value, _ = protowire.ConsumeBytes(value)
+		b, u.steps = b[size:], u.steps-1
+		field := findField(m, number, types)
+		if field != nil && field.IsExtension() {
+			u.steps -= len(field.FullName()) / 16
 		}
 		switch {
 		case field == nil || field.Kind() == protoreflect.StringKind || field.Kind() == protoreflect.BytesKind:

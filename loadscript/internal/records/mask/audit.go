@@ -240,11 +240,37 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 // unmasked lists the paths with data that is passed on unchanged.
 func (m *Masker) unmasked() string {
 	var paths []string
-	for _, at := range m.places {
-		if at.records.n > 0 {
-			paths = append(paths, at.shown())
-		}
+	for _, root := range m.places[:capture.Parts+1] {
+		paths = m.appendUnmasked(paths, root)
 	}
 	slices.Sort(paths)
 	return fmt.Sprintf("unmasked in topic %s: %s", m.opts.Topic, cmp.Or(strings.Join(slices.Compact(paths), ", "), "nothing"))
+}
+
+// appendUnmasked appends the unmasked paths at and below a place. The keys of a map are data even if all its values are
+// masked or empty, and they can look like the names of fields.
+func (m *Masker) appendUnmasked(paths []string, at *place) []string {
+	if at.records.n > 0 {
+		paths = append(paths, at.shown())
+	}
+	ids := at.children["*"]
+	onlyNames := at.parent != nil && len(at.children) > 0 && !at.hasData() && !m.masksFieldOf(at)
+	if onlyNames || (ids != nil && !ids.hasData()) {
+		paths = append(paths, "the names in "+strings.TrimSuffix(at.shown(), ".*"))
+	}
+	if onlyNames {
+		return paths
+	}
+	for _, child := range at.children {
+		paths = m.appendUnmasked(paths, child)
+	}
+	return paths
+}
+
+// masksFieldOf reports whether a rule names a member of the place, whose names are then those of fields.
+func (m *Masker) masksFieldOf(at *place) bool {
+	return slices.ContainsFunc(m.rules, func(r activeRule) bool {
+		member, ok := strings.CutPrefix(r.Part.String()+"."+r.Path, at.String()+".")
+		return ok && r.appliesTo(at.topic) && !strings.HasPrefix(member, "*")
+	})
 }

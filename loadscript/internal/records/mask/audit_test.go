@@ -108,14 +108,20 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 		"another than the constant's": {`value.a={"c":"France"}`, numbered(0, 9, `{"a":{"c":"Real#"},"b":"Real#"}`), `^refused: value.b`, `^warnings`},
 		"the most frequent first": {"", slices.Concat(numbered(0, 20, `{"a":"Real#","b":"Real#","c":"Real#"}`),
 			numbered(20, 20, `{"a":"Real#","b":"Real#"}`), numbered(40, 20, `{"a":"Real#","b":"x"}`)), `^refused: value.c .* as in "t:value.c"`, `^warnings .value.b`},
-		"one address":       {"", append(numbered(0, 1, `{"a":"$","b":"to $"}`), people...), `^refused: .*value.b has a copy`, `coincidences: .* value.b`},
-		"in another record": {"", []string{`{"a":"$"}`, `{"a":"x","b":"/?u=Ada%40real.test&v"}`}, `^refused: .*value.b has a copy`, `^warnings \[\]`},
-		"another address":   {"", []string{`{"a":"$","b":"shop@real.test"}`}, `^warnings \[\]`, ""},
-		"change events":     {"value.before.a value.after.a", changes, `^warnings \[\]; unmasked in topic t: value.source.a$`, `^warnings \[\]`},
-		"only inserts":      {"value.before.a value.after.a", inserts, `^warnings ."value.before.a" replaces nothing`, ""},
-		"deleted rows":      {"value.after.a", changes, `^refused: value.before.a .* from other records, in 10 of 10`, `^warnings \[\]`},
-		"IDs as names":      {"", numbered(1000, 3, `{"a":1,"m":{"Real#":{"n":1},"$":2}}`), `: value.m.\*, value.m.\*.n$`, `^warnings \[\]`},
-		"too many names":    {"", numbered(0, 2*maxChildren, `{"a":1,"b":1,"m":{"Real#":1}}`), `: value.b, value.m.\*$`, `^warnings \[\]`},
+		"one address":        {"", append(numbered(0, 1, `{"a":"$","b":"to $"}`), people...), `^refused: .*value.b has a copy`, `coincidences: .* value.b`},
+		"in another record":  {"", []string{`{"a":"$"}`, `{"a":"x","b":"/?u=Ada%40real.test&v"}`}, `^refused: .*value.b has a copy`, `^warnings \[\]`},
+		"another address":    {"", []string{`{"a":"$","b":"shop@real.test"}`}, `^warnings \[\]`, ""},
+		"change events":      {"value.before.a value.after.a", changes, `^warnings \[\]; unmasked in topic t: value.source.a$`, `^warnings \[\]`},
+		"only inserts":       {"value.before.a value.after.a", inserts, `^warnings ."value.before.a" replaces nothing`, ""},
+		"deleted rows":       {"value.after.a", changes, `^refused: value.before.a .* from other records, in 10 of 10`, `^warnings \[\]`},
+		"IDs as names":       {"", numbered(1000, 3, `{"a":1,"m":{"Real#":{"n":1},"$":2}}`), `: value.m.\*, value.m.\*.n$`, `^warnings \[\]`},
+		"IDs without values": {"", numbered(1000, 3, `{"a":1,"m":{"#":{},"$":null}}`), `: the names in value.m$`, `^warnings \[\]`},
+		"a masked map":       {"value.m.*", numbered(0, 3, `{"m":{"Ada":"Real#"}}`), `: the names in value.m$`, `^warnings \[\]`},
+		"a set":              {"", numbered(0, 3, `{"a":1,"m":{"Ada":null,"Bob":{"x":""}}}`), `: the names in value.m$`, `^warnings \[\]`},
+		"IDs at the top":     {"", numbered(1000, 3, `{"a":1,"b":1,"#":null}`), `: the names in value, value.b$`, `^warnings \[\]`},
+		"a masked object":    {"value.m.a", numbered(0, 3, `{"m":{"a":"Real#","b":null}}`), `: nothing$`, `^warnings \[\]`},
+		"all fields":         {"value.*", numbered(0, 3, `{"a":"Real#"}`), `: nothing$`, `^warnings \[\]`},
+		"too many names":     {"", numbered(0, 2*maxChildren, `{"a":1,"b":1,"m":{"Real#":1}}`), `: value.b, value.m.\*$`, `^warnings \[\]`},
 	} {
 		// The verdict does not depend on the order of the records.
 		records := slices.Clone(c.records)
@@ -234,20 +240,12 @@ func TestCopiesCanBeAllowedAtOnePath(t *testing.T) {
 
 // Protobuf that is not masked keeps the values that its document lacks.
 func TestACopyInProtobufIsReportedAtOnePlace(t *testing.T) {
-	const message, hidden = id + "\x0f\x00", "t:value.(undeclared)"
+	const message = id + "\x0f\x00"
 	for name, c := range map[string]struct{ body, want string }{
-		"declared":                   {"\x0a\x05Real1", "t:value.name"},
-		"beside unpacked numbers":    {"\x0a\x05Real1\x18\x01\x18\x02\x18\x03", "t:value.name"},
-		"beside an undeclared field": {"\x0a\x05Real1\x2a\x01x", "t:value.name"},
-		"beside packed numbers":      {"\x0a\x05Real1\x1a\x044839", "t:value.name"},
-		"nested":                     {"\x12\x07\x0a\x05Real1", "t:value.inner.name"},
-		"undeclared":                 {"\x2a\x05Real1", hidden},
-		"before a tag like a digit":  {"\x2a\x05Real1\x38\x01", hidden},
-		"undeclared and nested":      {"\x12\x09\x2a\x05Real1\x38\x01", hidden},
-		"in an undeclared message":   {"\x2a\x09\x0a\x05Real1\x38\x01", hidden},
-		"an undeclared integer":      {"\x28\xe7\x25", hidden},
-		"of another wire type":       {"\x3a\x05Real1", hidden},
-		"overwritten":                {"\x0a\x05Real1\x0a\x01x", hidden},
+		"declared":                {"\x0a\x05Real1", "t:value.name"},
+		"beside unpacked numbers": {"\x0a\x05Real1\x18\x01\x18\x02\x18\x03", "t:value.name"},
+		"beside packed numbers":   {"\x0a\x05Real1\x1a\x044839", "t:value.name"},
+		"nested":                  {"\x12\x07\x0a\x05Real1", "t:value.inner.name"},
 	} {
 		records := append(numbered(0, 100, message+"\x0a\x01x\x12\x03\x0a\x01x|Real#"), message+"|4839", message+c.body+"|k")
 		o := masker(t, "key").opts
@@ -257,6 +255,89 @@ func TestACopyInProtobufIsReportedAtOnePlace(t *testing.T) {
 		o.AllowCopies = []string{c.want}
 		if _, omitted, err := surveyed(New(o), false, records); err != nil || len(omitted) > 0 {
 			t.Errorf("%s: with its flag, omitted %v; %v", name, omitted, err)
+		}
+	}
+}
+
+func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
+	const proto3, proto2, name = id + "\x0f\x00", id + "\x10\x00", "\x0a\x01x"
+	undeclaredData := map[string]string{
+		"a string":                proto3 + name + "\x2a\x05Real2",
+		"packed numbers":          proto3 + name + "\x2a\x03\xa1\xf7\x36",
+		"a fixed64":               proto3 + name + "\x29\xa1\xbb\x0d\x00\x00\x00\x00\x00",
+		"a group":                 proto3 + name + "\x2b\x0a\x05Real2\x2c",
+		"in a message":            proto3 + "\x12\x0a" + name + "\x2a\x05Real2",
+		"in a group":              proto2 + "\x13\x10\x01\x14",
+		"in a map's entry":        proto3 + "\x42\x05" + name + "\x18\x01",
+		"in an Any":               proto3 + "\x4a\x0d\x12\x07\x2a\x05Real2\x0a\x02/A",
+		"an Any of another type":  proto3 + "\x4a\x09\x0a\x02/B\x12\x03" + name,
+		"another wire type":       proto3 + name + "\x3a\x05Real2",
+		"an overwritten field":    proto3 + "\x0a\x05Real2" + name,
+		"an overwritten oneof":    proto3 + "\x22\x05Real2\x32\x01y",
+		"an overwritten entry":    proto3 + "\x42\x0a" + name + "\x12\x05Real2\x42\x06\x12\x01y" + name,
+		"an overwritten default":  proto2 + "\x1a\x07\x12\x05Real2\x1a\x05\x0d\x00\x00\x00\x00",
+		"an integer in a boolean": proto3 + "\x50\xa1\xf7\x36",
+		"64 bits in 32":           proto3 + "\x1a\x06\x01\x81\x80\x80\x80\x10",
+		"bytes after Avro":        id + "\x05\x02x\xa1\xf7\x36",
+	}
+	declaredData := map[string]string{
+		"fields in any order":         proto3 + "\x38\x01\x22\x01x" + name,
+		"explicit defaults":           proto3 + "\x0a\x00\x38\x00",
+		"entries without defaults":    proto3 + "\x42\x03" + name + "\x42\x03\x12\x01y",
+		"entries with fixed keys":     proto2 + "\x1a\x05\x0d\x01\x00\x00\x00\x1a\x05\x0d\x02\x00\x00\x00",
+		"packed and unpacked numbers": proto3 + "\x18\x01\x1a\x02\x01\x02\x18\x02",
+		"negative numbers":            proto3 + "\x18\xff\xff\xff\xff\x0f\x18\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
+		"an Any":                      proto3 + "\x4a\x09\x0a\x02/A\x12\x03" + name,
+		"groups and an extension":     proto2 + name + "\x13\x08\x01\x14\x13\x14\x4a\x01x",
+		"NaN, without a required one": proto2 + "\x21\x00\x00\x00\x00\x00\x00\xf8\x7f",
+		"no message indexes":          id + "\x0f",
+		"an integer like a schema ID": proto3 + "\x28\x01",
+		"an unknown schema":           id + "\x09\x00\x2a\x05Real2",
+	}
+	// survey returns what an audit says of one record, or fails if the audit changes the data.
+	survey := func(p capture.Part, data string, edit bool, allowed ...string) string {
+		o := masker(t, "header.h").opts
+		o.Rules[0].Edit, o.AllowCopies = edit, allowed
+		a := &Audit{Pass: Survey, Maskers: []*Masker{New(o)}}
+		r := capture.Record{Headers: []capture.Header{{Name: []byte("h"), Value: []byte("Real1")}}}
+		*r.Data(p) = []byte(data)
+		if keep, err := a.Apply(a.Maskers[0], &r); !keep {
+			return fmt.Sprint("refused: ", err)
+		}
+		if string(*r.Data(p)) != data {
+			t.Errorf("%q became %q", data, *r.Data(p))
+		}
+		return fmt.Sprint(a.Judge())
+	}
+	for p := range capture.Parts {
+		path := p.String() + ".(undeclared)"
+		for name, data := range undeclaredData {
+			if got := survey(p, data, false); !strings.HasPrefix(got, "refused") || !strings.Contains(got, `--allow-copies "t:`+path) {
+				t.Errorf("%s in the %s: got %s", name, p, got)
+			}
+			for _, allowed := range []string{"t:" + path, p.String(), "header.h"} {
+				if got := survey(p, data, false, allowed); strings.HasPrefix(got, "refused") || !strings.Contains(got, path) {
+					t.Errorf("%s in the %s, with %s allowed: got %s", name, p, allowed, got)
+				}
+			}
+			if got := survey(p, data, true); got != "{[] []} <nil>" {
+				t.Errorf("%s in the %s, for an edit: got %s", name, p, got)
+			}
+		}
+		for name, data := range declaredData {
+			if got := survey(p, data, false); strings.HasPrefix(got, "refused") || strings.Contains(got, path) {
+				t.Errorf("%s in the %s: got %s", name, p, got)
+			}
+		}
+	}
+}
+
+func TestAllowingUndeclaredDataKeepsNoOtherCopy(t *testing.T) {
+	o := masker(t, "key").opts
+	o.AllowCopies = []string{"value.(undeclared)"}
+	for value, want := range map[string]string{"\x0f\x00\x0a\x0d$\x2a\x01x": "value.name has a copy", "\x0f\x00\x0a\x7f$": "value has a copy"} {
+		if got := judged(New(o), []string{id + value + "|$"}); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s", value, got)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package mask
 
 import (
-	"iter"
+	"fmt"
 	"slices"
 
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
@@ -9,56 +9,54 @@ import (
 )
 
 // collectPart adds the unmasked fields of the key or the value to m.left.
-func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState) {
+func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState) error {
 	data, c, root := *r.Data(p), m.codecs[p], m.places[p]
-	switch {
-	case len(data) == 0 || state == replacedWhole || (p == capture.Key && m.opts.DropsKey):
-	case state == untouched && c.Decode(r) != nil:
-		m.left = appendRaw(m.left, data, root)
-	default:
-		for _, rule := range m.byPart[p] {
-			c.edit(&edit{with: func(dst, _ []byte) []byte { return append(dst, "null"...) }}, rule.Path)
-		}
-		first := len(m.left)
-		m.left = m.appendFields(m.left, c, c.document, root, 0)
-		for i := first; i < len(m.left) && c.isPositional(); i++ {
-			m.positional[p] |= m.left[i].contains()
-		}
-		if state == untouched && c.format() == schema.Protobuf {
-			values, _ := c.schema.RawValues(c.frame) // Decode has accepted the frame.
-			m.collectUndeclared(values, m.left[first:], root)
+	if len(data) == 0 || state == replacedWhole || (p == capture.Key && m.opts.DropsKey) {
+		return nil
+	}
+
+	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
+	isDocument := state == edited || c.Decode(r) == nil
+	if state == untouched && c.format() != schema.JSON && (!isDocument || !c.schema.Declares(c.frame)) {
+		if c.prefix != nil && isBinaryInteger(data) {
+			isDocument = false // Some 64-bit integers begin like a schema ID.
+		} else if err := m.admitUndeclared(p, isDocument); err != nil {
+			return err
 		}
 	}
+	if !isDocument {
+		m.left = appendRaw(m.left, data, root)
+		return nil
+	}
+
+	for _, rule := range m.byPart[p] {
+		c.edit(&edit{with: func(dst, _ []byte) []byte { return append(dst, "null"...) }}, rule.Path)
+	}
+	first := len(m.left)
+	m.left = m.appendFields(m.left, c, c.document, root, 0)
+	for i := first; i < len(m.left) && c.isPositional(); i++ {
+		m.positional[p] |= m.left[i].contains()
+	}
+	return nil
 }
 
-// undeclared names the place of the Protobuf fields that their schema does not declare.
+// undeclared names the place of the data that the schema of a key or value does not declare.
 const undeclared = "(undeclared)"
 
-// collectUndeclared adds to m.left the raw values with an original that no declared field has. Protobuf that is not
-// encoded again keeps such values, although its document lacks them.
-func (m *Masker) collectUndeclared(values iter.Seq[[]byte], declared []field, root *place) {
-	var copies [][]byte
-	for value := range values {
-		if found, _ := m.originalsIn(value); len(found) > 0 {
-			copies = append(copies, value)
-		}
+// admitUndeclared lists such data as unmasked. The search cannot read it, so it is an error unless the user allows copies
+// there. Dropping it instead would destroy real fields if the schema is the wrong one.
+func (m *Masker) admitUndeclared(p capture.Part, isDocument bool) error {
+	_, at := m.child(nil, m.places[p], []byte(undeclared))
+	if at.allowsCopies || !Searches(m.opts.Rules, m.opts.AllowCopies) {
+		at.records.add(m.record, true)
+		return nil
 	}
-	if len(copies) == 0 {
-		return
+	problem := "does not match its schema %s"
+	if isDocument {
+		problem = "has fields that its schema %s does not declare"
 	}
-	inDeclared := map[string]bool{}
-	for _, f := range declared {
-		found, _ := m.originalsIn(f.text)
-		for _, o := range found {
-			inDeclared[string(o.text)] = true
-		}
-	}
-	for _, value := range copies {
-		if found, _ := m.originalsIn(value); slices.ContainsFunc(found, func(o original) bool { return !inDeclared[string(o.text)] }) {
-			_, at := m.child(nil, root, []byte(undeclared))
-			m.left = append(m.left, field{at: at, text: value})
-		}
-	}
+	return fmt.Errorf("the %s "+problem+", so it cannot be searched for copies: if it has no personal data, keep it with %s",
+		p, m.codecs[p].frame, allowFlag(at))
 }
 
 // collectHeaders adds the unmasked headers to m.left.

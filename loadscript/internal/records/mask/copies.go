@@ -144,11 +144,8 @@ func (m *Masker) count(at *place, o *original, own bool) {
 // remedy says what to do about the copies at some places.
 func remedy(places ...*place) string {
 	rule := quote(places[0].withTopic())
-	switch places[0].name {
-	case "*": // A mask does not reach the keys of a map.
+	if places[0].name == "*" { // A mask does not reach the keys of a map.
 		rule = quote(places[0].parent.withTopic() + "={}")
-	case undeclared: // Encoding the message again drops them.
-		rule = "any declared field of " + quote(places[0].parent.withTopic())
 	}
 	var flags []string
 	for _, at := range places {

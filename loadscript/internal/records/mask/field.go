@@ -71,6 +71,16 @@ func (p *place) shown() string {
 	return shown
 }
 
+// hasData reports whether a record has unmasked data at or below the place.
+func (p *place) hasData() bool {
+	for _, child := range p.children {
+		if child.hasData() {
+			return true
+		}
+	}
+	return p.records.n > 0
+}
+
 // idSyntax matches the keys of a map that are numbers or IDs, rather than the names of fields.
 var idSyntax = regexp.MustCompile(`^\d+$|(\d.*){4}|.{100}`)
 

@@ -36,7 +36,10 @@ var definitions = map[byte]registryclient.Version{
 	11: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]}]}`},
 	12: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]},{"name":"who","type":"bytes"}]}`},
 	14: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; bytes who = 2; int32 n = 3; int32 m = 4; }`},
-	15: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; A inner = 2; repeated int32 n = 3; int32 m = 7; }`},
+	15: {Type: schema.Protobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto"; message A { string name = 1; A inner = 2;
+		repeated int32 n = 3; oneof o { string x = 4; string y = 6; } int32 m = 7; map<string, string> by = 8; google.protobuf.Any any = 9; bool b = 10; }`},
+	16: {Type: schema.Protobuf, Schema: `syntax = "proto2"; message A { required string name = 1; repeated group G = 2 { optional int32 n = 1; }
+		map<fixed32, string> by = 3; optional double d = 4; extensions 9; } extend A { optional string x = 9; }`},
 }
 
 func masker(t testing.TB, paths string) *Masker {
@@ -104,10 +107,12 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"of Protobuf bytes":             {paths: "value.who", key: "$", value: id + "\x0e\x00\x12\x0d$", refusal: "key has a copy"},
 	"its own constant":              {paths: `value.name="Besançon-Est"`, value: id + "\x0b\x02\x1aBesançon-Est", want: id + "\x0b\x02\x1aBesançon-Est"},
 	"in a key of a map":             {value: `{"email":"$","by":{"$":1}}`, refusal: "value.by.* has a copy"},
-	"in an undeclared":              {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: `any declared field of "t:value"`},
-	"a word of a text":              {value: `{"email":"real","b":"a real b"}`, refusal: "value.b has a copy"},
-	"a part of a word":              {paths: "value.a=0", value: `{"a":"user","b":"users"}`, want: `{"a":0,"b":"users"}`},
-	"copy in a header":              {header: "h=$", value: `{"email":"$"}`, refusal: "header.h has a copy"},
+	"in an undeclared":              {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: "fields that its schema 2 does not declare"},
+	"undeclared, ID in a header": {paths: "key", key: "$", value: "\x12\x0d$", header: schema.ValueHeader + "=" + id + "\x02\x02\x02",
+		refusal: `--allow-copies "t:value.(undeclared)"`},
+	"a word of a text": {value: `{"email":"real","b":"a real b"}`, refusal: "value.b has a copy"},
+	"a part of a word": {paths: "value.a=0", value: `{"a":"user","b":"users"}`, want: `{"a":0,"b":"users"}`},
+	"copy in a header": {header: "h=$", value: `{"email":"$"}`, refusal: "header.h has a copy"},
 }
 
 func expand(text string) []byte { return []byte(strings.ReplaceAll(text, "$", address)) }

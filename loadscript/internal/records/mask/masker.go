@@ -153,12 +153,13 @@ func (m *Masker) mask(r *capture.Record) (err error) {
 	if !m.searches {
 		return nil
 	}
-	// The limit comes first, because collecting the fields of Protobuf already searches.
 	if int64(len(m.originals))*int64(r.Size()) > maxSearch {
 		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
 	}
 	for p := range capture.Parts {
-		m.collectPart(r, p, states[p])
+		if err := m.collectPart(r, p, states[p]); err != nil {
+			return err
+		}
 	}
 	m.collectHeaders(r)
 	return m.findCopies()
