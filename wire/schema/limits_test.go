@@ -346,7 +346,7 @@ func fuzzFormat(f *testing.F, kind Type, seeds ...[3]string) {
 					if document, err := s.Decode(nil, f); err == nil && !json.Valid(document) {
 						t.Errorf("decoded to %s", document)
 					}
-					s.Declares(f)
+					s.Undeclared(f)
 				}
 			}
 		})

@@ -260,16 +260,18 @@ func (s *Schema) Decode(dst []byte, f Frame) ([]byte, error) {
 	return s.format.decode(dst, body, indexes)
 }
 
-// Declares reports whether the document of a record that Decode accepts has all its data. Only Protobuf can have more;
-// see proto.Message.Declares.
-func (s *Schema) Declares(f Frame) bool {
+// Undeclared returns proto.Message.Undeclared of a Protobuf record. The decoders of the other types drop no data.
+func (s *Schema) Undeclared(f Frame) string {
 	file, isProto := s.format.(protoFormat)
 	indexes, body, err := f.split(s.kind)
 	if !isProto || err != nil {
-		return err == nil
+		return ""
 	}
 	m, err := file.MessageAt(indexes)
-	return err == nil && m.Declares(body)
+	if err != nil {
+		return ""
+	}
+	return m.Undeclared(body)
 }
 
 // Layout describes the documents that Decode writes. For a JSON Schema, it describes the valid ones.

@@ -254,7 +254,7 @@ func TestUndeclaredProtobufFieldsArePassedOnOnlyOnRequest(t *testing.T) {
 	const undeclared, allow = declared + "\x2a\x03Ada", " --allow-copies t:value.(undeclared)"
 	registry := listRegistry(t, registered{Subject: "t-value", Type: "PROTOBUF", Schema: `syntax = "proto3"; message M { string a = 1; }`})
 	c, d := newTopicCluster(t, kgo.KeyStringRecord("k", declared), kgo.KeyStringRecord("k", undeclared)), replayDir{t, t.TempDir()}
-	const refusal, masked = `offset 1 of t/0 .* does not declare.*"t:value.\(undeclared\)"`, `replay("c", speed = "max", mask = ["key"])`
+	const refusal, masked = `offset 1 of t/0 .* the unknown field 5 in M.*"t:value.\(undeclared\)"`, `replay("c", speed = "max", mask = ["key"])`
 	replay := func(line string, code plan.ExitCode, output string, want ...string) {
 		t.Helper()
 		staging := stagingCluster(t, 1)

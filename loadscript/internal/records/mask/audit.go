@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -123,7 +124,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("the omitted records of topic %s include %s, so a replay keeps what they deleted",
 				m.opts.Topic, text.Plural(m.omittedTombstones, "tombstone")))
 		}
-		if slices.ContainsFunc(m.rules, func(r activeRule) bool { return !r.Edit }) {
+		if m.hides {
 			f.Notes = append(f.Notes, m.unmasked())
 		}
 	}
@@ -254,7 +255,7 @@ func (m *Masker) appendUnmasked(paths []string, at *place) []string {
 		paths = append(paths, at.shown())
 	}
 	ids := at.children["*"]
-	onlyNames := at.parent != nil && len(at.children) > 0 && !at.hasData() && !m.masksFieldOf(at)
+	onlyNames := !at.hasData() && slices.ContainsFunc(slices.Collect(maps.Values(at.children)), m.isUnnamed)
 	if onlyNames || (ids != nil && !ids.hasData()) {
 		paths = append(paths, "the names in "+strings.TrimSuffix(at.shown(), ".*"))
 	}
@@ -267,10 +268,9 @@ func (m *Masker) appendUnmasked(paths []string, at *place) []string {
 	return paths
 }
 
-// masksFieldOf reports whether a rule names a member of the place, whose names are then those of fields.
-func (m *Masker) masksFieldOf(at *place) bool {
-	return slices.ContainsFunc(m.rules, func(r activeRule) bool {
-		member, ok := strings.CutPrefix(r.Part.String()+"."+r.Path, at.String()+".")
-		return ok && r.appliesTo(at.topic) && !strings.HasPrefix(member, "*")
+// isUnnamed reports whether no rule spells out the path of a place, which the user may then not know.
+func (m *Masker) isUnnamed(at *place) bool {
+	return at.name == "*" || !slices.ContainsFunc(m.rules, func(r activeRule) bool {
+		return r.appliesTo(at.topic) && strings.HasPrefix(r.Part.String()+"."+r.Path+".", at.String()+".")
 	})
 }

@@ -115,12 +115,12 @@ func TestVerdictsOfAnAudit(t *testing.T) {
 		"only inserts":       {"value.before.a value.after.a", inserts, `^warnings ."value.before.a" replaces nothing`, ""},
 		"deleted rows":       {"value.after.a", changes, `^refused: value.before.a .* from other records, in 10 of 10`, `^warnings \[\]`},
 		"IDs as names":       {"", numbered(1000, 3, `{"a":1,"m":{"Real#":{"n":1},"$":2}}`), `: value.m.\*, value.m.\*.n$`, `^warnings \[\]`},
-		"IDs without values": {"", numbered(1000, 3, `{"a":1,"m":{"#":{},"$":null}}`), `: the names in value.m$`, `^warnings \[\]`},
+		"IDs without values": {"", numbered(1000, 3, `{"a":1,"b":1,"m":{"#":{},"$":null}}`), `: the names in value.m, value.b$`, `^warnings \[\]`},
 		"a masked map":       {"value.m.*", numbered(0, 3, `{"m":{"Ada":"Real#"}}`), `: the names in value.m$`, `^warnings \[\]`},
-		"a set":              {"", numbered(0, 3, `{"a":1,"m":{"Ada":null,"Bob":{"x":""}}}`), `: the names in value.m$`, `^warnings \[\]`},
+		"a set":              {"", numbered(0, 3, `{"a":1,"b":1,"m":{"Ada":null,"Bob":{"x":""}}}`), `: the names in value.m, value.b$`, `^warnings \[\]`},
 		"IDs at the top":     {"", numbered(1000, 3, `{"a":1,"b":1,"#":null}`), `: the names in value, value.b$`, `^warnings \[\]`},
-		"a masked object":    {"value.m.a", numbered(0, 3, `{"m":{"a":"Real#","b":null}}`), `: nothing$`, `^warnings \[\]`},
-		"all fields":         {"value.*", numbered(0, 3, `{"a":"Real#"}`), `: nothing$`, `^warnings \[\]`},
+		"a masked object":    {"value.m.a", numbered(0, 3, `{"m":{"a":"Real#"}}`), `: nothing$`, `^warnings \[\]`},
+		"a map at the top":   {"value.*", numbered(0, 3, `{"Ada":"Real#"}`), `: the names in value$`, `^warnings \[\]`},
 		"too many names":     {"", numbered(0, 2*maxChildren, `{"a":1,"b":1,"m":{"Real#":1}}`), `: value.b, value.m.\*$`, `^warnings \[\]`},
 	} {
 		// The verdict does not depend on the order of the records.
@@ -262,25 +262,26 @@ func TestACopyInProtobufIsReportedAtOnePlace(t *testing.T) {
 func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 	const proto3, proto2, name = id + "\x0f\x00", id + "\x10\x00", "\x0a\x01x"
 	undeclaredData := map[string]string{
-		"a string":                proto3 + name + "\x2a\x05Real2",
-		"packed numbers":          proto3 + name + "\x2a\x03\xa1\xf7\x36",
-		"a fixed64":               proto3 + name + "\x29\xa1\xbb\x0d\x00\x00\x00\x00\x00",
-		"a group":                 proto3 + name + "\x2b\x0a\x05Real2\x2c",
-		"in a message":            proto3 + "\x12\x0a" + name + "\x2a\x05Real2",
-		"in a group":              proto2 + "\x13\x10\x01\x14",
-		"in a map's entry":        proto3 + "\x42\x05" + name + "\x18\x01",
-		"in an Any":               proto3 + "\x4a\x0d\x12\x07\x2a\x05Real2\x0a\x02/A",
-		"an Any of another type":  proto3 + "\x4a\x09\x0a\x02/B\x12\x03" + name,
-		"another wire type":       proto3 + name + "\x3a\x05Real2",
-		"an overwritten field":    proto3 + "\x0a\x05Real2" + name,
-		"an overwritten oneof":    proto3 + "\x22\x05Real2\x32\x01y",
-		"an overwritten entry":    proto3 + "\x42\x0a" + name + "\x12\x05Real2\x42\x06\x12\x01y" + name,
-		"an overwritten default":  proto2 + "\x1a\x07\x12\x05Real2\x1a\x05\x0d\x00\x00\x00\x00",
-		"an integer in a boolean": proto3 + "\x50\xa1\xf7\x36",
-		"64 bits in 32":           proto3 + "\x1a\x06\x01\x81\x80\x80\x80\x10",
-		"bytes after Avro":        id + "\x05\x02x\xa1\xf7\x36",
+		"a string":                    proto3 + name + "\x2a\x05Real2",
+		"packed numbers":              proto3 + name + "\x2a\x03\xa1\xf7\x36",
+		"a fixed64":                   proto3 + name + "\x29\xa1\xbb\x0d\x00\x00\x00\x00\x00",
+		"a group":                     proto3 + name + "\x2b\x0a\x05Real2\x2c",
+		"in a message":                proto3 + "\x12\x0a" + name + "\x2a\x05Real2",
+		"in a group":                  proto2 + "\x13\x10\x01\x14",
+		"in a map's entry":            proto3 + "\x42\x05" + name + "\x18\x01",
+		"in an Any":                   proto3 + "\x4a\x0d\x12\x07\x2a\x05Real2\x0a\x02/A",
+		"an Any of another type":      proto3 + "\x4a\x09\x0a\x02/B\x12\x03" + name,
+		"another wire type":           proto3 + name + "\x3a\x05Real2",
+		"an overwritten field":        proto3 + "\x0a\x05Real2" + name,
+		"an overwritten oneof":        proto3 + "\x22\x05Real2\x32\x01y",
+		"an overwritten entry":        proto3 + "\x42\x0a" + name + "\x12\x05Real2\x42\x06\x12\x01y" + name,
+		"an overwritten default":      proto2 + "\x1a\x07\x12\x05Real2\x1a\x05\x0d\x00\x00\x00\x00",
+		"an integer in a boolean":     proto3 + "\x50\xa1\xf7\x36",
+		"64 bits in 32":               proto3 + "\x1a\x06\x01\x81\x80\x80\x80\x10",
+		"beside a value without JSON": proto3 + "\x5a\x03\x0a\x01*\x28\x01",
+		"in 8 bytes":                  proto3 + "\x28\x01",
 	}
-	declaredData := map[string]string{
+	otherData := map[string]string{
 		"fields in any order":         proto3 + "\x38\x01\x22\x01x" + name,
 		"explicit defaults":           proto3 + "\x0a\x00\x38\x00",
 		"entries without defaults":    proto3 + "\x42\x03" + name + "\x42\x03\x12\x01y",
@@ -291,7 +292,11 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 		"groups and an extension":     proto2 + name + "\x13\x08\x01\x14\x13\x14\x4a\x01x",
 		"NaN, without a required one": proto2 + "\x21\x00\x00\x00\x00\x00\x00\xf8\x7f",
 		"no message indexes":          id + "\x0f",
-		"an integer like a schema ID": proto3 + "\x28\x01",
+		"an integer like a schema ID": id + "\x0e\x00\x28\x01",
+		"an integer and its window":   id + "\x0e\x00\x81\x01\x00\x00\x01\x8b\xcf\xe5\x68\x00",
+		"Protobuf and its window":     proto3 + name + "\x00\x00\x01\x8b\xcf\xe5\x68\x00",
+		"Avro and its window":         id + "\x05\x02x\x00\x00\x01\x8b\xcf\xe5\x68\x00",
+		"a value without JSON":        proto3 + "\x5a\x03\x0a\x01*",
 		"an unknown schema":           id + "\x09\x00\x2a\x05Real2",
 	}
 	// survey returns what an audit says of one record, or fails if the audit changes the data.
@@ -312,10 +317,11 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 	for p := range capture.Parts {
 		path := p.String() + ".(undeclared)"
 		for name, data := range undeclaredData {
-			if got := survey(p, data, false); !strings.HasPrefix(got, "refused") || !strings.Contains(got, `--allow-copies "t:`+path) {
+			got := survey(p, data, false, "header.h")
+			if !strings.HasPrefix(got, "refused") || !strings.Contains(got, `--allow-copies "t:`+path) || strings.Contains(got, "Real") {
 				t.Errorf("%s in the %s: got %s", name, p, got)
 			}
-			for _, allowed := range []string{"t:" + path, p.String(), "header.h"} {
+			for _, allowed := range []string{"t:" + path, p.String()} {
 				if got := survey(p, data, false, allowed); strings.HasPrefix(got, "refused") || !strings.Contains(got, path) {
 					t.Errorf("%s in the %s, with %s allowed: got %s", name, p, allowed, got)
 				}
@@ -324,7 +330,7 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 				t.Errorf("%s in the %s, for an edit: got %s", name, p, got)
 			}
 		}
-		for name, data := range declaredData {
+		for name, data := range otherData {
 			if got := survey(p, data, false); strings.HasPrefix(got, "refused") || strings.Contains(got, path) {
 				t.Errorf("%s in the %s: got %s", name, p, got)
 			}

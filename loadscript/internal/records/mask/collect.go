@@ -17,10 +17,11 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
 	isDocument := state == edited || c.Decode(r) == nil
-	if state == untouched && c.format() != schema.JSON && (!isDocument || !c.schema.Declares(c.frame)) {
-		if c.prefix != nil && isBinaryInteger(data) {
-			isDocument = false // Some 64-bit integers begin like a schema ID.
-		} else if err := m.admitUndeclared(p, isDocument); err != nil {
+	if state == untouched && c.format() == schema.Protobuf {
+		found := c.schema.Undeclared(c.frame)
+		if found != "" && c.mayBeIntegers(m.opts.Topic) {
+			isDocument = false
+		} else if err := m.admitUndeclared(p, found); err != nil {
 			return err
 		}
 	}
@@ -43,20 +44,19 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 // undeclared names the place of the data that the schema of a key or value does not declare.
 const undeclared = "(undeclared)"
 
-// admitUndeclared lists such data as unmasked. The search cannot read it, so it is an error unless the user allows copies
-// there. Dropping it instead would destroy real fields if the schema is the wrong one.
-func (m *Masker) admitUndeclared(p capture.Part, isDocument bool) error {
-	_, at := m.child(nil, m.places[p], []byte(undeclared))
-	if at.allowsCopies || !Searches(m.opts.Rules, m.opts.AllowCopies) {
-		at.records.add(m.record, true)
+// admitUndeclared lists such data as unmasked, if found describes any. The search cannot read it, so it is an error unless
+// the user allows copies there. Dropping it instead would destroy real fields if the schema is the wrong one.
+func (m *Masker) admitUndeclared(p capture.Part, found string) error {
+	if found == "" {
 		return nil
 	}
-	problem := "does not match its schema %s"
-	if isDocument {
-		problem = "has fields that its schema %s does not declare"
+	_, at := m.child(nil, m.places[p], []byte(undeclared))
+	if m.hides && !at.allowsCopies {
+		return fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
+			"is not personal, keep it with %s", m.codecs[p].frame, p, found, allowFlag(at))
 	}
-	return fmt.Errorf("the %s "+problem+", so it cannot be searched for copies: if it has no personal data, keep it with %s",
-		p, m.codecs[p].frame, allowFlag(at))
+	at.records.add(m.record, true)
+	return nil
 }
 
 // collectHeaders adds the unmasked headers to m.left.

@@ -36,11 +36,16 @@ var definitions = map[byte]registryclient.Version{
 	11: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]}]}`},
 	12: {Schema: `{"type":"record","name":"R","fields":[{"name":"name","type":["null","string"]},{"name":"who","type":"bytes"}]}`},
 	14: {Type: schema.Protobuf, Schema: `syntax = "proto3"; message A { string name = 1; bytes who = 2; int32 n = 3; int32 m = 4; }`},
-	15: {Type: schema.Protobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto"; message A { string name = 1; A inner = 2;
-		repeated int32 n = 3; oneof o { string x = 4; string y = 6; } int32 m = 7; map<string, string> by = 8; google.protobuf.Any any = 9; bool b = 10; }`},
+	15: {Type: schema.Protobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto";
+		import "google/protobuf/field_mask.proto"; message A { string name = 1; A inner = 2;
+		repeated int32 n = 3; oneof o { string x = 4; string y = 6; } int32 m = 7; map<string, string> by = 8; google.protobuf.Any any = 9; bool b = 10;
+		google.protobuf.FieldMask paths = 11; }`},
 	16: {Type: schema.Protobuf, Schema: `syntax = "proto2"; message A { required string name = 1; repeated group G = 2 { optional int32 n = 1; }
 		map<fixed32, string> by = 3; optional double d = 4; extensions 9; } extend A { optional string x = 9; }`},
 }
+
+// subjects holds those of the definitions that belong to the topic.
+var subjects = map[byte]map[string]int{15: {"t-key": 1, "t-value": 1}, 16: {"t-key": 2, "t-value": 2}}
 
 func masker(t testing.TB, paths string) *Masker {
 	t.Helper()
@@ -50,7 +55,7 @@ func masker(t testing.TB, paths string) *Masker {
 	}
 	return New(Options{Topic: "t", Rules: rules, Secret: secret, Resolve: func(_ capture.Part, id []byte) *capture.Schema {
 		if d, ok := definitions[id[4]]; ok {
-			return &capture.Schema{Definition: d}
+			return &capture.Schema{Definition: d, Subjects: subjects[id[4]]}
 		}
 		return nil
 	}})
@@ -107,7 +112,7 @@ var maskCases = map[string]struct{ paths, key, value, header, want, refusal stri
 	"of Protobuf bytes":             {paths: "value.who", key: "$", value: id + "\x0e\x00\x12\x0d$", refusal: "key has a copy"},
 	"its own constant":              {paths: `value.name="Besançon-Est"`, value: id + "\x0b\x02\x1aBesançon-Est", want: id + "\x0b\x02\x1aBesançon-Est"},
 	"in a key of a map":             {value: `{"email":"$","by":{"$":1}}`, refusal: "value.by.* has a copy"},
-	"in an undeclared":              {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: "fields that its schema 2 does not declare"},
+	"in an undeclared":              {paths: "key", key: "$", value: id + "\x02\x02\x02\x12\x0d$", refusal: "by its schema 2, the value has the unknown field 2 in B"},
 	"undeclared, ID in a header": {paths: "key", key: "$", value: "\x12\x0d$", header: schema.ValueHeader + "=" + id + "\x02\x02\x02",
 		refusal: `--allow-copies "t:value.(undeclared)"`},
 	"a word of a text": {value: `{"email":"real","b":"a real b"}`, refusal: "value.b has a copy"},

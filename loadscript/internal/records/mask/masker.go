@@ -35,6 +35,8 @@ type Masker struct {
 	// byPart and headers divide the rules that apply to the topic. Deferred rules come last.
 	byPart  [capture.Parts][]*activeRule
 	headers []*activeRule
+	// hides says that a rule of any topic is no edit.
+	hides bool
 
 	// strict refuses a record for an edit that it cannot get, and only omits one with a copy of an e-mail address.
 	// remembers keeps the originals of the current record, and searches looks for their copies and for those of index.
@@ -100,6 +102,7 @@ func New(o Options) *Masker {
 	m.newPlace(nil, "header")
 	var deferred []*activeRule
 	for i, r := range o.Rules {
+		m.hides = m.hides || !r.Edit
 		m.rules[i] = activeRule{Rule: r, index: i, allowsCopies: slices.ContainsFunc(o.AllowCopies, r.isNamed)}
 		switch {
 		case !r.appliesTo(o.Topic):

@@ -2,6 +2,7 @@ package proto
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -10,9 +11,19 @@ import (
 	"github.com/streambus/streambus/wire/schema/internal/limit"
 )
 
-// Declares reports whether the schema declares all data of a binary-encoded message, so that its JSON omits none. A
-// decoder silently drops unknown fields, values of another type, overwritten values and the bits that exceed a type.
-func (m *Message) Declares(body []byte) bool { return m.declaresFields(body, m.descriptor, 0) }
+// Undeclared describes data of a binary-encoded message that a decoder silently drops or cannot read: an unknown field, a
+// value of another type, an overwritten value, or an Any of an unknown type. The text quotes no data. It is empty if the
+// message has none, or if body is not a sequence of fields at all.
+func (m *Message) Undeclared(body []byte) string {
+	for b := body; len(b) > 0; {
+		_, _, size := protowire.ConsumeField(b)
+		if size < 0 {
+			return ""
+		}
+		b = b[size:]
+	}
+	return m.undeclaredField(body, m.descriptor, 0)
+}
 
 // slot identifies what holds only one value: a singular field, a oneof, or the entry of a map.
 type slot struct {
@@ -26,53 +37,54 @@ type wireValue struct {
 	text   string
 }
 
-func (m *Message) declaresFields(b []byte, d protoreflect.MessageDescriptor, depth int) bool {
-	if depth > limit.Depth {
-		return false
-	}
+func (m *Message) undeclaredField(b []byte, d protoreflect.MessageDescriptor, depth int) string {
 	filled := map[slot]bool{}
 	for rest := b; len(rest) > 0; {
 		number, kind, value, size := consumeField(rest)
 		field := findField(d, number, m.types)
-		if size < 0 || field == nil || !m.declaresValue(field, kind, value, depth) {
-			return false
+		switch {
+		case size < 0 || depth > limit.Depth:
+			return fmt.Sprintf("a malformed %s", d.FullName())
+		case field == nil:
+			return fmt.Sprintf("the unknown field %d in %s", number, d.FullName())
+		case !holds(field, kind, value):
+			return fmt.Sprintf("a value of another type in %s", field.FullName())
 		}
 		rest = rest[size:]
 
 		s := slot{holder: field}
-		switch {
-		case field.IsList():
-			continue
-		case field.IsMap():
+		if field.IsMap() {
 			s.key = firstField(value)
-		case field.ContainingOneof() != nil:
-			s.holder = field.ContainingOneof()
+		} else if oneof := field.ContainingOneof(); oneof != nil && !oneof.IsSynthetic() {
+			s.holder = oneof
 		}
 		if filled[s] {
-			return false
+			return fmt.Sprintf("a second value of %s", s.holder.FullName())
 		}
-		filled[s] = true
+		filled[s] = !field.IsList()
 
+		inner := field.Message()
 		if d.FullName() == anyName && number == 2 && len(value) > 0 {
 			packed, err := m.types.FindMessageByURL(firstField(b).text)
-			if err != nil || !m.declaresFields(value, packed.Descriptor(), depth+1) {
-				return false
+			if err != nil {
+				return "an Any of a type that is not imported"
 			}
+			inner = packed.Descriptor()
+		}
+		if inner == nil {
+			continue
+		}
+		if found := m.undeclaredField(value, inner, depth+1); found != "" {
+			return found
 		}
 	}
-	return true
+	return ""
 }
 
-// declaresValue reports whether a field can hold all of a value.
-func (m *Message) declaresValue(field protoreflect.FieldDescriptor, kind protowire.Type, value []byte, depth int) bool {
+// holds reports whether a field has the wire type of a value, and room for all its bits.
+func holds(field protoreflect.FieldDescriptor, kind protowire.Type, value []byte) bool {
 	want := wireType(field.Kind())
 	isPacked := field.IsList() && kind == protowire.BytesType && want != protowire.StartGroupType
-	switch {
-	case kind != want && !isPacked:
-		return false
-	case field.Message() != nil:
-		return m.declaresFields(value, field.Message(), depth+1)
-	}
 	for want == protowire.VarintType && len(value) > 0 {
 		n, size := protowire.ConsumeVarint(value)
 		if size < 0 || !fits(n, field.Kind()) {
@@ -80,7 +92,7 @@ func (m *Message) declaresValue(field protoreflect.FieldDescriptor, kind protowi
 		}
 		value = value[size:]
 	}
-	return true
+	return kind == want || isPacked
 }
 
 func wireType(k protoreflect.Kind) protowire.Type {
