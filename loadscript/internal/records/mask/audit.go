@@ -67,9 +67,11 @@ func (a *Audit) IndexToDeliver() Index {
 // CheckAllowCopies fails for a path that is neither a rule's nor that of a place which one of the surveys has seen.
 func CheckAllowCopies(paths []string, surveys ...*Audit) error {
 	for _, path := range paths {
+		// Undeclared data is rare, so its path is valid even if these records have none.
+		part := strings.TrimSuffix(path, "."+undeclared)
 		has := func(m *Masker) bool {
 			return slices.ContainsFunc(m.rules, func(r activeRule) bool { return r.isNamed(path) }) ||
-				slices.ContainsFunc(m.places, func(at *place) bool { return at.isNamed(path) })
+				slices.ContainsFunc(m.places, func(at *place) bool { return at.isNamed(path) || (at.parent == nil && at.isNamed(part)) })
 		}
 		if !slices.ContainsFunc(surveys, func(a *Audit) bool { return slices.ContainsFunc(a.Maskers, has) }) {
 			return fmt.Errorf("--allow-copies: %q is not replaced, and is in no masked topic: write a path such as value.city", path)

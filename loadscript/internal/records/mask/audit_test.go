@@ -262,7 +262,7 @@ func TestACopyInProtobufIsReportedAtOnePlace(t *testing.T) {
 func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 	const proto3, proto2, name = id + "\x0f\x00", id + "\x10\x00", "\x0a\x01x"
 	undeclaredData := map[string]string{
-		"a string":                    proto3 + name + "\x2a\x05Real2",
+		"a string":                    proto3 + "\x2a\x05Real2",
 		"packed numbers":              proto3 + name + "\x2a\x03\xa1\xf7\x36",
 		"a fixed64":                   proto3 + name + "\x29\xa1\xbb\x0d\x00\x00\x00\x00\x00",
 		"a group":                     proto3 + name + "\x2b\x0a\x05Real2\x2c",
@@ -279,7 +279,7 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 		"an integer in a boolean":     proto3 + "\x50\xa1\xf7\x36",
 		"64 bits in 32":               proto3 + "\x1a\x06\x01\x81\x80\x80\x80\x10",
 		"beside a value without JSON": proto3 + "\x5a\x03\x0a\x01*\x28\x01",
-		"in 8 bytes":                  proto3 + "\x28\x01",
+		"in 16 bytes":                 proto3 + name + "\x2a\x05Real2",
 	}
 	otherData := map[string]string{
 		"fields in any order":         proto3 + "\x38\x01\x22\x01x" + name,
@@ -334,6 +334,15 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 			if got := survey(p, data, false); strings.HasPrefix(got, "refused") || strings.Contains(got, path) {
 				t.Errorf("%s in the %s: got %s", name, p, got)
 			}
+		}
+	}
+}
+
+func TestUndeclaredDataCanBeAllowedBeforeItOccurs(t *testing.T) {
+	a, _, _ := surveyed(masker(t, "key"), false, []string{`{"a":1}|k`})
+	for path, valid := range map[string]bool{"value.(undeclared)": true, "t:key.(undeclared)": true, "u:key.(undeclared)": false, "value.a.(undeclared)": false} {
+		if err := CheckAllowCopies([]string{path}, a); (err == nil) != valid {
+			t.Errorf("%s: got %v", path, err)
 		}
 	}
 }

@@ -38,7 +38,6 @@ type Codec struct {
 
 type parsedSchema struct {
 	*schema.Schema
-	subjects map[string]int
 	// encoders is indexed by Protobuf message.
 	encoders map[string]schema.Encoder
 }
@@ -65,7 +64,7 @@ func (c *Codec) lookUp(id []byte) (*parsedSchema, error) {
 		clear(c.cache)
 		c.cachedText = parsed.Size()
 	}
-	c.cache[string(id)] = &parsedSchema{parsed, stored.Subjects, map[string]schema.Encoder{}}
+	c.cache[string(id)] = &parsedSchema{parsed, map[string]schema.Encoder{}}
 	return c.cache[string(id)], nil
 }
 
@@ -79,14 +78,6 @@ func (c *Codec) format() schema.Type {
 // isPositional reports whether the current data has no field names of its own, and an ID that can mean another schema in
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
-
-// mayBeIntegers reports whether the current data can be up to three 64-bit integers, such as a key and the bounds of its
-// window. Many of those begin like the ID of a schema, which then belongs to another topic.
-func (c *Codec) mayBeIntegers(topic string) bool {
-	_, isOwn := c.schema.subjects[c.part.Subject(topic)]
-	size := len(c.prefix) + len(c.body)
-	return !isOwn && c.prefix != nil && size%8 == 0 && size <= 24
-}
 
 // binary returns the bytes for which a string of the document can stand, or nil if it is only text. Protobuf
 // writes bytes in base64, and Avro with one character for each.

@@ -1,6 +1,7 @@
 package mask
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -19,7 +20,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	isDocument := state == edited || c.Decode(r) == nil
 	if state == untouched && c.format() == schema.Protobuf {
 		found := c.schema.Undeclared(c.frame)
-		if found != "" && c.mayBeIntegers(m.opts.Topic) {
+		if found != "" && c.prefix != nil && isIntegerKey(data) {
 			isDocument = false
 		} else if err := m.admitUndeclared(p, found); err != nil {
 			return err
@@ -39,6 +40,18 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		m.positional[p] |= m.left[i].contains()
 	}
 	return nil
+}
+
+// isIntegerKey reports whether data is a 64-bit integer, with or without the timestamps of a window. Many of those begin
+// like a schema ID. A message hardly has the two zeros with which a timestamp begins, and 8 bytes leave it only one of data.
+func isIntegerKey(data []byte) bool {
+	const size = 8
+	for at := size; at < len(data); at += size {
+		if !bytes.HasPrefix(data[at:], []byte{0, 0}) {
+			return false
+		}
+	}
+	return len(data)%size == 0
 }
 
 // undeclared names the place of the data that the schema of a key or value does not declare.
