@@ -264,6 +264,8 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 	undeclaredData := map[string]string{
 		"a string":                    proto3 + "\x2a\x05Real2",
 		"packed numbers":              proto3 + name + "\x2a\x03\xa1\xf7\x36",
+		"after a round double":        proto2 + "\x21\x00\x00\x00\x00\x00\x40\x4a\x40\x51\x00\x00\x00\x00\x00\x80\x2a\x40",
+		"with zeros in 16 bytes":      proto3 + "\xa1\x01\x00\x00\x00\x00\x80\xc0\xf4\x40",
 		"a fixed64":                   proto3 + name + "\x29\xa1\xbb\x0d\x00\x00\x00\x00\x00",
 		"a group":                     proto3 + name + "\x2b\x0a\x05Real2\x2c",
 		"in a message":                proto3 + "\x12\x0a" + name + "\x2a\x05Real2",
@@ -340,8 +342,8 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 
 func TestUndeclaredDataCanBeAllowedBeforeItOccurs(t *testing.T) {
 	a, _, _ := surveyed(masker(t, "key"), false, []string{`{"a":1}|k`})
-	for path, valid := range map[string]bool{"value.(undeclared)": true, "t:key.(undeclared)": true, "u:key.(undeclared)": false, "value.a.(undeclared)": false} {
-		if err := CheckAllowCopies([]string{path}, a); (err == nil) != valid {
+	for path, valid := range map[string]bool{"value": true, "t:key": true, "u:key": false, "value.a": false} {
+		if err := CheckAllowCopies([]string{path + ".(undeclared)"}, a); (err == nil) != valid {
 			t.Errorf("%s: got %v", path, err)
 		}
 	}

@@ -1,7 +1,7 @@
 package mask
 
 import (
-	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -43,15 +43,18 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 }
 
 // isIntegerKey reports whether data is a 64-bit integer, with or without the timestamps of a window. Many of those begin
-// like a schema ID. A message hardly has the two zeros with which a timestamp begins, and 8 bytes leave it only one of data.
+// like a schema ID. A message hardly looks like such timestamps, and one of 8 bytes has room for only one byte of data.
 func isIntegerKey(data []byte) bool {
-	const size = 8
-	for at := size; at < len(data); at += size {
-		if !bytes.HasPrefix(data[at:], []byte{0, 0}) {
+	const size, earliest, latest = 8, 1 << 40, 1 << 42 // the years 2004 and 2109 in Unix milliseconds
+	if len(data)%size != 0 {
+		return false
+	}
+	for word := range slices.Chunk(data[size:], size) {
+		if ms := binary.BigEndian.Uint64(word); ms < earliest || ms > latest {
 			return false
 		}
 	}
-	return len(data)%size == 0
+	return true
 }
 
 // undeclared names the place of the data that the schema of a key or value does not declare.
