@@ -281,7 +281,8 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 		"an integer in a boolean":     proto3 + "\x50\xa1\xf7\x36",
 		"64 bits in 32":               proto3 + "\x1a\x06\x01\x81\x80\x80\x80\x10",
 		"beside a value without JSON": proto3 + "\x5a\x03\x0a\x01*\x28\x01",
-		"in 16 bytes":                 proto3 + name + "\x2a\x05Real2",
+		"in 8 bytes":                  proto3 + "\x28\x01",
+		"16 bytes, another subject":   id + "\x0e\x00" + name + "\x2a\x05Real2",
 	}
 	otherData := map[string]string{
 		"fields in any order":         proto3 + "\x38\x01\x22\x01x" + name,
@@ -296,6 +297,8 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 		"no message indexes":          id + "\x0f",
 		"an integer like a schema ID": id + "\x0e\x00\x28\x01",
 		"an integer and its window":   id + "\x0e\x00\x81\x01\x00\x00\x01\x8b\xcf\xe5\x68\x00",
+		"two integers":                id + "\x0e\x00\x2a\x08\x00\x00\x00\x00\x00\x00\x00\x07",
+		"a key of a window store":     id + "\x0e\x00\x2a\x0c\x00\x00\x01\x8b\xcf\xe5\x68\x00\x00\x00\x00\x00",
 		"Protobuf and its window":     proto3 + name + "\x00\x00\x01\x8b\xcf\xe5\x68\x00",
 		"Avro and its window":         id + "\x05\x02x\x00\x00\x01\x8b\xcf\xe5\x68\x00",
 		"a value without JSON":        proto3 + "\x5a\x03\x0a\x01*",

@@ -38,6 +38,7 @@ type Codec struct {
 
 type parsedSchema struct {
 	*schema.Schema
+	subjects map[string]int
 	// encoders is indexed by Protobuf message.
 	encoders map[string]schema.Encoder
 }
@@ -64,7 +65,7 @@ func (c *Codec) lookUp(id []byte) (*parsedSchema, error) {
 		clear(c.cache)
 		c.cachedText = parsed.Size()
 	}
-	c.cache[string(id)] = &parsedSchema{parsed, map[string]schema.Encoder{}}
+	c.cache[string(id)] = &parsedSchema{parsed, stored.Subjects, map[string]schema.Encoder{}}
 	return c.cache[string(id)], nil
 }
 
@@ -78,6 +79,13 @@ func (c *Codec) format() schema.Type {
 // isPositional reports whether the current data has no field names of its own, and an ID that can mean another schema in
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
+
+// mayBeIntegers reports whether the data that Decode has read can be a 64-bit integer, alone or followed by the timestamps
+// and counters of a window, which begin with zeros. Many such keys begin like the ID of another topic's schema.
+func (c *Codec) mayBeIntegers(topic string, data []byte) bool {
+	_, isOwn := c.schema.subjects[c.part.Subject(topic)]
+	return !isOwn && c.prefix != nil && len(data)%4 == 0 && (len(data) == 8 || bytes.HasPrefix(data[8:], []byte{0, 0}))
+}
 
 // binary returns the bytes for which a string of the document can stand, or nil if it is only text. Protobuf
 // writes bytes in base64, and Avro with one character for each.

@@ -1,7 +1,6 @@
 package mask
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -20,7 +19,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	isDocument := state == edited || c.Decode(r) == nil
 	if state == untouched && c.format() == schema.Protobuf {
 		found := c.schema.Undeclared(c.frame)
-		if found != "" && c.prefix != nil && isIntegerKey(data) {
+		if found != "" && c.mayBeIntegers(m.opts.Topic, data) {
 			isDocument = false
 		} else if err := m.admitUndeclared(p, found); err != nil {
 			return err
@@ -40,21 +39,6 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		m.positional[p] |= m.left[i].contains()
 	}
 	return nil
-}
-
-// isIntegerKey reports whether data is a 64-bit integer, with or without the timestamps of a window. Many of those begin
-// like a schema ID. A message hardly looks like such timestamps, and one of 8 bytes has room for only one byte of data.
-func isIntegerKey(data []byte) bool {
-	const size, earliest, latest = 8, 1 << 40, 1 << 42 // the years 2004 and 2109 in Unix milliseconds
-	if len(data)%size != 0 {
-		return false
-	}
-	for word := range slices.Chunk(data[size:], size) {
-		if ms := binary.BigEndian.Uint64(word); ms < earliest || ms > latest {
-			return false
-		}
-	}
-	return true
 }
 
 // undeclared names the place of the data that the schema of a key or value does not declare.

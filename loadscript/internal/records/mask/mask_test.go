@@ -44,6 +44,9 @@ var definitions = map[byte]registryclient.Version{
 		map<fixed32, string> by = 3; optional double d = 4; extensions 9; } extend A { optional string x = 9; }`},
 }
 
+// subjects holds those of the definitions that belong to the topic.
+var subjects = map[byte]map[string]int{15: {"t-key": 1, "t-value": 1}, 16: {"t-key": 2, "t-value": 2}}
+
 func masker(t testing.TB, paths string) *Masker {
 	t.Helper()
 	rules, err := ParseRules(strings.Fields(paths))
@@ -52,7 +55,7 @@ func masker(t testing.TB, paths string) *Masker {
 	}
 	return New(Options{Topic: "t", Rules: rules, Secret: secret, Resolve: func(_ capture.Part, id []byte) *capture.Schema {
 		if d, ok := definitions[id[4]]; ok {
-			return &capture.Schema{Definition: d}
+			return &capture.Schema{Definition: d, Subjects: subjects[id[4]]}
 		}
 		return nil
 	}})
