@@ -17,7 +17,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
 	isDocument := state == edited || c.Decode(r) == nil
-	if state == untouched && c.format() == schema.Protobuf {
+	if m.hides && state == untouched && c.format() == schema.Protobuf {
 		found := c.schema.Undeclared(c.frame)
 		if found != "" && c.mayBeIntegers(m.opts.Topic, data) {
 			isDocument = false
@@ -51,7 +51,7 @@ func (m *Masker) admitUndeclared(p capture.Part, found string) error {
 		return nil
 	}
 	_, at := m.child(nil, m.places[p], []byte(undeclared))
-	if m.hides && !at.allowsCopies {
+	if !at.allowsCopies {
 		return fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
 			"is not personal, keep it with %s", m.codecs[p].frame, p, found, allowFlag(at))
 	}
