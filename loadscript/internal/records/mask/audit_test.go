@@ -295,10 +295,6 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 		"groups and an extension":     proto2 + name + "\x13\x08\x01\x14\x13\x14\x4a\x01x",
 		"NaN, without a required one": proto2 + "\x21\x00\x00\x00\x00\x00\x00\xf8\x7f",
 		"no message indexes":          id + "\x0f",
-		"an integer like a schema ID": id + "\x0e\x00\x28\x01",
-		"an integer and its window":   id + "\x0e\x00\x81\x01\x00\x00\x01\x8b\xcf\xe5\x68\x00",
-		"two integers":                id + "\x0e\x00\x2a\x08\x00\x00\x00\x00\x00\x00\x00\x07",
-		"a key of a window store":     id + "\x0e\x00\x2a\x0c\x00\x00\x01\x8b\xcf\xe5\x68\x00\x00\x00\x00\x00",
 		"Protobuf and its window":     proto3 + name + "\x00\x00\x01\x8b\xcf\xe5\x68\x00",
 		"Avro and its window":         id + "\x05\x02x\x00\x00\x01\x8b\xcf\xe5\x68\x00",
 		"a value without JSON":        proto3 + "\x5a\x03\x0a\x01*",
@@ -338,6 +334,38 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 		for name, data := range otherData {
 			if got := survey(p, data, false); strings.HasPrefix(got, "refused") || strings.Contains(got, path) {
 				t.Errorf("%s in the %s: got %s", name, p, got)
+			}
+		}
+	}
+}
+
+func TestTheOtherKeysTellIntegersFromUndeclaredData(t *testing.T) {
+	const start, window = "{\"a\":1}|" + id + "\x0e\x00", "\x00\x00\x01\x8b\xcf\xe5\x68\x00"
+	integers, messages := slices.Repeat([]string{start + "\x00\x01"}, 5), numbered(10, 5, start+"\x0a\x02#")
+	for name, key := range map[string]string{
+		"an integer":                "\x28\x01",
+		"an integer and its window": "\x81\x01" + window,
+		"two integers":              "\x2a\x08\x00\x00\x00\x00\x00\x00\x00\x07",
+		"a key of a window store":   "\x2a\x0c" + window + "\x00\x00\x00\x00",
+	} {
+		for _, c := range []struct {
+			others  []string
+			allowed []string
+			want    string
+		}{
+			{integers, nil, `^warnings \[\]; unmasked in topic t: key$`},
+			{messages, nil, `^refused: .* the key has the unknown field .* --allow-copies "t:key.\(undeclared\)"$`},
+			{nil, nil, `^refused: .* the unknown field`},
+			{integers[:1], nil, `^refused: .* the unknown field`},
+			{messages, []string{"t:key.(undeclared)"}, `^warnings \[\]; unmasked in topic t: key.\(undeclared\)`},
+		} {
+			// The verdict does not depend on the order of the records.
+			for _, records := range [][]string{slices.Concat(c.others, []string{start + key}), slices.Concat([]string{start + key}, c.others)} {
+				o := masker(t, "value.a").opts
+				o.AllowCopies = c.allowed
+				if got := judged(New(o), records); !regexp.MustCompile(c.want).MatchString(got) {
+					t.Errorf("%s among %q: got %s", name, c.others, got)
+				}
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package mask
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
@@ -17,11 +16,10 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
 	isDocument := state == edited || c.Decode(r) == nil
-	if m.hides && state == untouched && c.format() == schema.Protobuf {
-		found := c.schema.Undeclared(c.frame)
-		if found != "" && c.mayBeIntegers(m.opts.Topic, data) {
-			isDocument = false
-		} else if err := m.admitUndeclared(p, found); err != nil {
+	if m.hides && state == untouched {
+		var err error
+		isDocument, err = m.checkUndeclared(p, data, isDocument)
+		if err != nil {
 			return err
 		}
 	}
@@ -38,24 +36,6 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	for i := first; i < len(m.left) && c.isPositional(); i++ {
 		m.positional[p] |= m.left[i].contains()
 	}
-	return nil
-}
-
-// undeclared names the place of the data that the schema of a key or value does not declare.
-const undeclared = "(undeclared)"
-
-// admitUndeclared lists such data as unmasked, if found describes any. The search cannot read it, so it is an error unless
-// the user allows copies there. Dropping it instead would destroy real fields if the schema is the wrong one.
-func (m *Masker) admitUndeclared(p capture.Part, found string) error {
-	if found == "" {
-		return nil
-	}
-	_, at := m.child(nil, m.places[p], []byte(undeclared))
-	if !at.allowsCopies {
-		return fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
-			"is not personal, keep it with %s", m.codecs[p].frame, p, found, allowFlag(at))
-	}
-	at.records.add(m.record, true)
 	return nil
 }
 

@@ -62,6 +62,8 @@ type Masker struct {
 	places []*place
 	// positional holds the kinds of data that remain in a part that only a schema ID gives its field names.
 	positional [capture.Parts]kinds
+	// formats covers the keys and the values without a mask.
+	formats [capture.Parts]formatEvidence
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error

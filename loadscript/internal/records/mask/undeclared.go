@@ -1,0 +1,61 @@
+package mask
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
+	"github.com/streambus/streambus/wire/schema"
+)
+
+// undeclared names the place of the Protobuf data that the schema of a key or value does not declare. The search cannot
+// read that data, so it is an error unless the user allows copies there. Dropping it instead would destroy real fields
+// if the schema is the wrong one.
+const undeclared = "(undeclared)"
+
+// formatEvidence tells a topic's binary integers from its Protobuf messages. One record cannot, because a few integers are
+// also well-formed messages with an unknown field.
+type formatEvidence struct {
+	// encoded counts the keys or values that are documents or well-formed messages, and binary the others.
+	encoded, binary int64
+	// doubt is the error for the first message with undeclared data that can also be integers.
+	doubt error
+}
+
+// refusal returns the doubt, unless most of the data is no message at all.
+func (e *formatEvidence) refusal() error {
+	if e.binary > e.encoded {
+		return nil
+	}
+	return e.doubt
+}
+
+// checkUndeclared checks a key or value without a mask that the codec has tried to decode, and reports whether the
+// search can read it as a document. It leaves the verdict on data that can be integers to Audit.Judge.
+func (m *Masker) checkUndeclared(p capture.Part, data []byte, decoded bool) (isDocument bool, err error) {
+	c, evidence, found := m.codecs[p], &m.formats[p], ""
+	if c.format() == schema.Protobuf {
+		found = c.schema.Undeclared(c.frame)
+	}
+	if decoded || found != "" {
+		evidence.encoded++
+	} else {
+		evidence.binary++
+	}
+	if found == "" {
+		return decoded, nil
+	}
+
+	_, at := m.child(nil, m.places[p], []byte(undeclared))
+	if at.allowsCopies {
+		at.records.add(m.record, true)
+		return decoded, nil
+	}
+	err = fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
+		"is not personal, keep it with %s", c.frame, p, found, allowFlag(at))
+	if c.mayBeIntegers(m.opts.Topic, data) {
+		evidence.doubt = cmp.Or(evidence.doubt, err)
+		return false, nil
+	}
+	return false, err
+}
