@@ -116,7 +116,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 	}
 	for _, m := range a.Maskers {
 		if err := cmp.Or(m.formats[capture.Key].refusal(), m.formats[capture.Value].refusal()); err != nil {
-			return f, fmt.Errorf("a record of topic %s cannot be masked: %w", m.opts.Topic, err)
+			return f, err
 		}
 		if m.skipped > 0 {
 			a.reportOmissions(m, &f, fmt.Sprintf("--skip-unmaskable omits %d of %s; %v", m.skipped, m.records(), m.firstSkip))

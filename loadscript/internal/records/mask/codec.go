@@ -80,13 +80,6 @@ func (c *Codec) format() schema.Type {
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
 
-// mayBeIntegers reports whether the data that Decode has read can be a 64-bit integer, alone or followed by the timestamps
-// and counters of a window, which begin with zeros. Many such keys begin like the ID of another topic's schema.
-func (c *Codec) mayBeIntegers(topic string, data []byte) bool {
-	_, isOwn := c.schema.subjects[c.part.Subject(topic)]
-	return !isOwn && c.prefix != nil && len(data)%4 == 0 && (len(data) == 8 || bytes.HasPrefix(data[8:], []byte{0, 0}))
-}
-
 // binary returns the bytes for which a string of the document can stand, or nil if it is only text. Protobuf
 // writes bytes in base64, and Avro with one character for each.
 func (c *Codec) binary(text []byte) (data []byte) {

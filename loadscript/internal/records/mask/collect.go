@@ -18,7 +18,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	isDocument := state == edited || c.Decode(r) == nil
 	if m.hides && state == untouched {
 		var err error
-		isDocument, err = m.checkUndeclared(p, data, isDocument)
+		isDocument, err = m.checkUndeclared(r, p, isDocument)
 		if err != nil {
 			return err
 		}

@@ -132,9 +132,13 @@ func (m *Masker) apply(r *capture.Record) error {
 		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
 	}
 	if err != nil {
-		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
+		return m.unmaskable(r, err)
 	}
 	return nil
+}
+
+func (m *Masker) unmaskable(r *capture.Record, reason error) error {
+	return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, reason)
 }
 
 func (m *Masker) mask(r *capture.Record) (err error) {

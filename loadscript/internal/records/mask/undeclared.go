@@ -1,6 +1,7 @@
 package mask
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 
@@ -16,15 +17,15 @@ const undeclared = "(undeclared)"
 // formatEvidence tells a topic's binary integers from its Protobuf messages. One record cannot, because a few integers are
 // also well-formed messages with an unknown field.
 type formatEvidence struct {
-	// encoded counts the keys or values that are documents or well-formed messages, and binary the others.
-	encoded, binary int64
+	// encoded counts the documents and the well-formed messages, and integers the other data that looks like integers.
+	encoded, integers int64
 	// doubt is the error for the first message with undeclared data that can also be integers.
 	doubt error
 }
 
-// refusal returns the doubt, unless most of the data is no message at all.
+// refusal returns the doubt, unless the integers prevail.
 func (e *formatEvidence) refusal() error {
-	if e.binary > e.encoded {
+	if e.integers > e.encoded {
 		return nil
 	}
 	return e.doubt
@@ -32,15 +33,15 @@ func (e *formatEvidence) refusal() error {
 
 // checkUndeclared checks a key or value without a mask that the codec has tried to decode, and reports whether the
 // search can read it as a document. It leaves the verdict on data that can be integers to Audit.Judge.
-func (m *Masker) checkUndeclared(p capture.Part, data []byte, decoded bool) (isDocument bool, err error) {
-	c, evidence, found := m.codecs[p], &m.formats[p], ""
+func (m *Masker) checkUndeclared(r *capture.Record, p capture.Part, decoded bool) (isDocument bool, err error) {
+	data, c, evidence, found := *r.Data(p), m.codecs[p], &m.formats[p], ""
 	if c.format() == schema.Protobuf {
 		found = c.schema.Undeclared(c.frame)
 	}
 	if decoded || found != "" {
 		evidence.encoded++
-	} else {
-		evidence.binary++
+	} else if looksLikeIntegers(data) {
+		evidence.integers++
 	}
 	if found == "" {
 		return decoded, nil
@@ -53,9 +54,18 @@ func (m *Masker) checkUndeclared(p capture.Part, data []byte, decoded bool) (isD
 	}
 	err = fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
 		"is not personal, keep it with %s", c.frame, p, found, allowFlag(at))
-	if c.mayBeIntegers(m.opts.Topic, data) {
-		evidence.doubt = cmp.Or(evidence.doubt, err)
+	_, isOwnSchema := c.schema.subjects[p.Subject(m.opts.Topic)]
+	if !isOwnSchema && c.prefix != nil && looksLikeIntegers(data) {
+		evidence.doubt = cmp.Or(evidence.doubt, m.unmaskable(r, err))
 		return false, nil
 	}
 	return false, err
+}
+
+// looksLikeIntegers reports whether data can be a 64-bit integer, alone or followed by the timestamps and counters of a
+// window, which begin with zeros. Many such keys begin like the ID of another topic's schema.
+func looksLikeIntegers(data []byte) bool {
+	const size = 8
+	return len(data) >= size && len(data)%4 == 0 && isBinaryInteger(data[:size]) &&
+		(len(data) == size || bytes.HasPrefix(data[size:], []byte{0, 0}))
 }
