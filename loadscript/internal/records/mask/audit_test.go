@@ -357,6 +357,8 @@ func TestTheOtherKeysTellIntegersFromUndeclaredData(t *testing.T) {
 			{messages, nil, `^refused: .* the key has the unknown field .* --allow-copies "t:key.\(undeclared\)"$`},
 			{nil, nil, `^refused: offset 0 of t/0 .* the unknown field`},
 			{numbered(100, 5, `{"a":1}|user-#`), nil, `^refused: .* the unknown field`},
+			{numbered(10, 5, `{"a":1}|user-#`+"\n"), nil, `^refused: .* the unknown field`},
+			{append(numbered(100, 5, `{"a":1}|user-#`), integers...), nil, `^refused: .* the unknown field`},
 			{integers[:1], nil, `^refused: .* the unknown field`},
 			{messages, []string{"t:key.(undeclared)"}, `^warnings \[\]; unmasked in topic t: key.\(undeclared\)`},
 		} {

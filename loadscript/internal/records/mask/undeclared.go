@@ -17,15 +17,15 @@ const undeclared = "(undeclared)"
 // formatEvidence tells a topic's binary integers from its Protobuf messages. One record cannot, because a few integers are
 // also well-formed messages with an unknown field.
 type formatEvidence struct {
-	// encoded counts the documents and the well-formed messages, and integers the other data that looks like integers.
-	encoded, integers int64
+	// integers counts the data that looks like integers and is no message, and others the rest.
+	integers, others int64
 	// doubt is the error for the first message with undeclared data that can also be integers.
 	doubt error
 }
 
 // refusal returns the doubt, unless the integers prevail.
 func (e *formatEvidence) refusal() error {
-	if e.integers > e.encoded {
+	if e.integers > e.others {
 		return nil
 	}
 	return e.doubt
@@ -38,10 +38,11 @@ func (m *Masker) checkUndeclared(r *capture.Record, p capture.Part, decoded bool
 	if c.format() == schema.Protobuf {
 		found = c.schema.Undeclared(c.frame)
 	}
-	if decoded || found != "" {
-		evidence.encoded++
-	} else if looksLikeIntegers(data) {
+	isMessage := decoded || found != ""
+	if !isMessage && looksLikeIntegers(data) {
 		evidence.integers++
+	} else {
+		evidence.others++
 	}
 	if found == "" {
 		return decoded, nil
@@ -63,9 +64,9 @@ func (m *Masker) checkUndeclared(r *capture.Record, p capture.Part, decoded bool
 }
 
 // looksLikeIntegers reports whether data can be a 64-bit integer, alone or followed by the timestamps and counters of a
-// window, which begin with zeros. Many such keys begin like the ID of another topic's schema.
+// window. Those that begin like a schema ID have leading zeros, as timestamps have and text has not.
 func looksLikeIntegers(data []byte) bool {
 	const size = 8
-	return len(data) >= size && len(data)%4 == 0 && isBinaryInteger(data[:size]) &&
-		(len(data) == size || bytes.HasPrefix(data[size:], []byte{0, 0}))
+	zeros := []byte{0, 0}
+	return len(data) >= size && len(data)%4 == 0 && bytes.HasPrefix(data, zeros) && (len(data) == size || bytes.HasPrefix(data[size:], zeros))
 }
