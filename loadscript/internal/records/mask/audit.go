@@ -115,9 +115,6 @@ func (a *Audit) Judge() (f Findings, err error) {
 		}
 	}
 	for _, m := range a.Maskers {
-		if err := cmp.Or(m.formats[capture.Key].refusal(), m.formats[capture.Value].refusal()); err != nil {
-			return f, err
-		}
 		if m.skipped > 0 {
 			a.reportOmissions(m, &f, fmt.Sprintf("--skip-unmaskable omits %d of %s; %v", m.skipped, m.records(), m.firstSkip))
 		}

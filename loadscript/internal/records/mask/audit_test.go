@@ -339,38 +339,35 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 	}
 }
 
-func TestTheOtherKeysTellIntegersFromUndeclaredData(t *testing.T) {
+// Integers that are no messages must not excuse one that has room for a copy.
+func TestOnlyOneIntegerIsNotTakenForUndeclaredData(t *testing.T) {
 	const start, window = "{\"a\":1}|" + id + "\x0e\x00", "\x00\x00\x01\x8b\xcf\xe5\x68\x00"
-	integers, messages := slices.Repeat([]string{start + "\x00\x01"}, 5), numbered(10, 5, start+"\x0a\x02#")
-	for name, key := range map[string]string{
-		"an integer":                "\x28\x01",
-		"an integer and its window": "\x81\x01" + window,
-		"two integers":              "\x2a\x08\x00\x00\x00\x00\x00\x00\x00\x07",
-		"a key of a window store":   "\x2a\x0c" + window + "\x00\x00\x00\x00",
+	const kept = `^warnings \[\]; unmasked in topic t: key\b`
+	const refused = `^refused: .* the key has the unknown field .* if the key is not Protobuf, keep it with --allow-copies "t:key.\(undeclared\)"`
+	for name, c := range map[string]struct{ key, want string }{
+		"an integer":                {"\x28\x01", kept + "$"},
+		"one byte more":             {"\x28\xe7\x25", refused},
+		"an integer and its window": {"\x81\x01" + window, refused},
+		"two integers":              {"\x2a\x08\x00\x00\x00\x00\x00\x00\x12\xe7", refused},
+		"a key of a window store":   {"\x2a\x0c" + window + "\x00\x00\x00\x00", refused},
 	} {
-		for _, c := range []struct {
-			others  []string
-			allowed []string
-			want    string
-		}{
-			{integers, nil, `^warnings \[\]; unmasked in topic t: key$`},
-			{messages, nil, `^refused: .* the key has the unknown field .* --allow-copies "t:key.\(undeclared\)"$`},
-			{nil, nil, `^refused: offset 0 of t/0 .* the unknown field`},
-			{numbered(100, 5, `{"a":1}|user-#`), nil, `^refused: .* the unknown field`},
-			{numbered(10, 5, `{"a":1}|user-#`+"\n"), nil, `^refused: .* the unknown field`},
-			{append(numbered(100, 5, `{"a":1}|user-#`), integers...), nil, `^refused: .* the unknown field`},
-			{integers[:1], nil, `^refused: .* the unknown field`},
-			{messages, []string{"t:key.(undeclared)"}, `^warnings \[\]; unmasked in topic t: key.\(undeclared\)`},
-		} {
-			// The verdict does not depend on the order of the records.
-			for _, records := range [][]string{slices.Concat(c.others, []string{start + key}), slices.Concat([]string{start + key}, c.others)} {
-				o := masker(t, "value.a").opts
-				o.AllowCopies = c.allowed
-				if got := judged(New(o), records); !regexp.MustCompile(c.want).MatchString(got) {
-					t.Errorf("%s among %q: got %s", name, c.others, got)
-				}
+		for _, others := range [][]string{nil, slices.Repeat([]string{start + "\x00\x01"}, 20)} {
+			records, o := append(others, start+c.key), masker(t, "value.a").opts
+			if got := judged(New(o), records); !regexp.MustCompile(c.want).MatchString(got) {
+				t.Errorf("%s among %d integers: got %s", name, len(others), got)
+			}
+			o.AllowCopies = []string{"t:key.(undeclared)"}
+			if got := judged(New(o), records); !regexp.MustCompile(kept).MatchString(got) {
+				t.Errorf("%s among %d integers, with the flag: got %s", name, len(others), got)
 			}
 		}
+	}
+}
+
+func TestAnIntegerThatIsAlsoAMessageIsSearchedAsAnInteger(t *testing.T) {
+	got := judged(masker(t, "value.a"), []string{`{"a":234891265}|` + id + "\x0e\x00\x28\x01"})
+	if !strings.Contains(got, `key has a copy of "value.a"`) {
+		t.Errorf("got %s", got)
 	}
 }
 

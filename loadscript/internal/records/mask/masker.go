@@ -62,8 +62,6 @@ type Masker struct {
 	places []*place
 	// positional holds the kinds of data that remain in a part that only a schema ID gives its field names.
 	positional [capture.Parts]kinds
-	// formats covers the keys and the values without a mask.
-	formats [capture.Parts]formatEvidence
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -132,13 +130,9 @@ func (m *Masker) apply(r *capture.Record) error {
 		r.Key, r.Value, r.Headers = nil, nil, r.Headers[:0]
 	}
 	if err != nil {
-		return m.unmaskable(r, err)
+		return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, err)
 	}
 	return nil
-}
-
-func (m *Masker) unmaskable(r *capture.Record, reason error) error {
-	return fmt.Errorf("offset %d of %s/%d cannot be masked: %w", r.Offset, m.opts.Topic, r.Partition, reason)
 }
 
 func (m *Masker) mask(r *capture.Record) (err error) {
