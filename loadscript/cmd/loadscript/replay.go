@@ -293,7 +293,7 @@ func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
 	switch m := source.Selection.Metadata; {
 	case m.Unresolved != "" && !o.SkipTopicCheck:
 		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry of its cluster, "+
-			"or pass --skip-topic-check to send those IDs unchanged", flow.Value.Path, flow.Replay.Topic, m.Unresolved)
+			"or, if that data only begins like a schema ID, pass --skip-topic-check to send it unchanged", flow.Value.Path, flow.Replay.Topic, m.Unresolved)
 	case m.Registry || o.RegisterSchemas:
 		return o.Registry.Translate(ctx, flow, m.Schemas, o.RegisterSchemas)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -400,4 +401,99 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 	avro.expect(d.run(`produce("t")`+load)+" --skip-topic-check", plan.ExitPass, "")
 	empty.expect(d.run(`produce("t")`+load)+registry, plan.ExitConfig, "subject t-value")
 	empty.expect(d.run(`replay("c", to = "t")`), plan.ExitConfig, "12 partitions")
+}
+
+// Each case has 64-bit integers as keys, of which some begin like schema ID 1 and decode with that schema.
+func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
+	t.Parallel()
+	const message, id1 = `syntax = "proto3"; message M { int64 id = 2; }`, 1 << 24
+	const declared, undeclared = id1 + 0x1001, id1 + 0x2801
+	for name, c := range map[string]struct {
+		subject string
+		keys    []uint64
+	}{
+		"among small ones":        {"u-key", []uint64{declared, 7001, 7002}},
+		"after a run that fits":   {"M", []uint64{declared, declared + 1, id1 + 0x1080, id1 + 0x1081, id1 + 0x1082}},
+		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}},
+		"one key, values' schema": {"u-value", []uint64{declared, declared}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var records []*kgo.Record
+			for _, key := range c.keys {
+				records = append(records, kgo.KeySliceRecord(binary.BigEndian.AppendUint64(nil, key), fmt.Appendf(nil, `{"id":%d}`, key)))
+			}
+			source := listRegistry(t, registered{Subject: c.subject, Type: "PROTOBUF", Schema: message})
+			target := listRegistry(t, avroRecord("other", "O")) + " --register-schemas"
+			production, d := newTopicCluster(t, records...), replayDir{t, t.TempDir()}
+			replayed := func(flags string) []*kgo.Record {
+				production.expect(d.capture()+source+flags, plan.ExitPass, "")
+				staging := stagingCluster(t, 1)
+				staging.expect(d.run(`replay("c", speed = "max")`)+target, plan.ExitPass, "")
+				return staging.records()
+			}
+
+			if got := replayed(""); !slices.EqualFunc(got, records, func(a, b *kgo.Record) bool { return bytes.Equal(a.Key, b.Key) }) {
+				t.Errorf("the keys became %+v", got)
+			}
+			production.expect(d.capture()+source+" --mask value.id", plan.ExitConfig, `key of topic t repeats the originals of "value.id"`)
+			// The pseudonyms of the key and the field still join.
+			if got := replayed(" --mask value.id --mask key"); !slices.EqualFunc(got, records, func(a, b *kgo.Record) bool {
+				return len(a.Key) == 8 && !bytes.Equal(a.Key, b.Key) && string(a.Value) == fmt.Sprintf(`{"id":%d}`, int64(binary.BigEndian.Uint64(a.Key)))
+			}) {
+				t.Errorf("the masked records are %+v", got)
+			}
+		})
+	}
+}
+
+func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
+	t.Parallel()
+	const small, large, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x82\x80\x01", "\x00\x00\x00\x00\x01\x00\x00\x07"
+	var unknownIDs []string
+	for i := range byte(20) {
+		unknownIDs = append(unknownIDs, string([]byte{0, 0, 0, 1, i, 0, 0, 0}))
+	}
+	for name, c := range map[string]struct {
+		subject          string
+		integers, framed []string
+	}{
+		"8 bytes in a mirrored topic": {"origin-key", nil, []string{large}},
+		"an integer with the ID":      {"t-key", []string{integer}, []string{large, large}},
+		"after many unknown IDs":      {"t-key", unknownIDs, []string{small}},
+		"of another length":           {"Key", []string{"\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\x00\x00\x00\x00\x00\x00\x08"}, []string{small}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var records []*kgo.Record
+			for _, key := range slices.Concat(c.integers, c.framed) {
+				records = append(records, kgo.KeyStringRecord(key, "v"))
+			}
+			want := slices.Clone(c.integers)
+			for _, key := range c.framed {
+				want = append(want, key[:4]+"\x02"+key[5:])
+			}
+			staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+			newTopicCluster(t, records...).expect(d.capture()+listRegistry(t, registered{Subject: c.subject, Schema: `"long"`}), plan.ExitPass, "")
+			staging.expect(d.run(`replay("c", speed = "max")`)+listRegistry(t, avroRecord("other", "O"))+" --register-schemas", plan.ExitPass, "")
+			if got := staging.records(); !slices.EqualFunc(got, want, func(r *kgo.Record, key string) bool { return string(r.Key) == key }) {
+				t.Errorf("got %+v", got)
+			}
+		})
+	}
+}
+
+func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
+	t.Parallel()
+	const id1, window = "\x00\x00\x00\x00\x01\x00", "\x00\x00\x01\x8b\xcf\xe5\x68\x00"
+	const value, refusal = `{"id":16777217,"name":"Adaline"}`, `3 binary keys that masking cannot decode.* "value.id".*"t:key.\(undecodable\)"`
+	// The last key is also a message with an unknown field.
+	c := newTopicCluster(t, kgo.KeyStringRecord(id1+"\x00\x01"+window, value), kgo.KeyStringRecord(id1+"\x00\x02"+window, value),
+		kgo.KeyStringRecord(id1+"\x81\x01"+window, value))
+	registry := listRegistry(t, registered{Subject: "u-value", Type: "PROTOBUF", Schema: `syntax = "proto3"; message M { string a = 1; }`})
+	d := replayDir{t, t.TempDir()}
+	c.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, refusal+".*no file was written")
+	c.expect(d.capture()+registry+" --mask value.id --allow-copies t:key.(undecodable)", plan.ExitPass, "unmasked in topic t: key, value.name")
+	c.expect(d.capture()+registry+" --mask value.name", plan.ExitPass, "unmasked in topic t: key, value.id")
+	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, refusal)
 }

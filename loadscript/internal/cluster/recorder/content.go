@@ -42,19 +42,29 @@ type topicContent struct {
 	withID, records int64
 }
 
-func newContent(ctx context.Context, opts Options, pass mask.Pass, index mask.Index) *content {
-	c := &content{topics: map[string]*topicContent{}, audit: mask.Audit{Pass: pass, Skip: opts.SkipUnmaskable, Index: index}}
+// newContent returns the content of a pass that masks nothing.
+func newContent(opts Options) *content {
+	c := &content{topics: map[string]*topicContent{}}
 	for _, name := range opts.Topics {
-		t := &topicContent{}
-		resolve := func(capture.Part, []byte) *capture.Schema { return nil }
+		c.topics[name] = &topicContent{masker: mask.New(mask.Options{Topic: name})}
 		if opts.Registry != nil {
-			t.catalog = opts.Registry.Catalog(name)
-			resolve = func(p capture.Part, id []byte) *capture.Schema { return t.catalog.Resolve(ctx, p, id) }
+			c.topics[name].catalog = opts.Registry.Catalog(name)
 		}
-		t.masker = mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Resolve: resolve, AllowCopies: opts.AllowCopies})
-		c.topics[name], c.audit.Maskers = t, append(c.audit.Maskers, t.masker)
 	}
 	return c
+}
+
+// maskWith makes a pass mask its records by the schemas that an earlier pass has cataloged.
+func (c *content) maskWith(opts Options, cataloged *content, pass mask.Pass, index mask.Index) {
+	c.audit = mask.Audit{Pass: pass, Skip: opts.SkipUnmaskable, Index: index}
+	for _, name := range opts.Topics {
+		resolve := func(capture.Part, []byte) *capture.Schema { return nil }
+		if catalog := cataloged.topics[name].catalog; catalog != nil {
+			resolve = catalog.Resolve
+		}
+		masker := mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Resolve: resolve, AllowCopies: opts.AllowCopies})
+		c.topics[name].masker, c.audit.Maskers = masker, append(c.audit.Maskers, masker)
+	}
 }
 
 // admit masks a record, and reports whether it may be written.
@@ -86,30 +96,39 @@ func (r *recorder) rehearse(ctx context.Context) error {
 	if len(r.opts.Mask) == 0 || r.remaining() == 0 {
 		return nil
 	}
-	passes := []mask.Pass{mask.Survey}
-	if mask.Searches(r.opts.Mask, r.opts.AllowCopies) {
-		passes = []mask.Pass{mask.Collect, mask.Survey}
+	// Only all records together tell a schema ID from other binary data, so a pass of its own catalogs the schemas.
+	var passes []*content
+	cataloged, index := newContent(r.opts), mask.Index{}
+	if r.opts.Registry != nil {
+		passes = append(passes, cataloged)
 	}
+	audits := []mask.Pass{mask.Survey}
+	if mask.Searches(r.opts.Mask, r.opts.AllowCopies) {
+		audits = []mask.Pass{mask.Collect, mask.Survey}
+	}
+	for _, pass := range audits {
+		c := newContent(Options{Topics: r.opts.Topics})
+		c.maskWith(r.opts, cataloged, pass, index)
+		passes = append(passes, c)
+	}
+
 	progress := r.opts.Progress
 	progressOf := func(pass int) func(float64) {
 		return func(done float64) { progress((float64(pass) + done) / float64(len(passes)+1)) }
 	}
 	r.opts.Progress = progressOf(len(passes))
-
-	index := mask.Index{}
-	var survey *mask.Audit
 	for i, pass := range passes {
 		trial := *r
-		trial.content, trial.spans, trial.opts.Progress = newContent(ctx, r.opts, pass, index), nil, progressOf(i)
+		trial.content, trial.spans, trial.opts.Progress = pass, nil, progressOf(i)
 		for _, s := range r.spans {
 			trial.spans = append(trial.spans, new(*s))
 		}
 		if err := trial.copy(ctx); err != nil {
 			return err
 		}
-		survey = &trial.content.audit
 	}
 
+	survey := &passes[len(passes)-1].audit
 	if err := mask.CheckAllowCopies(r.opts.AllowCopies, survey); err != nil {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
@@ -118,7 +137,7 @@ func (r *recorder) rehearse(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
 	r.result.Notes, r.result.Warnings = findings.Notes, findings.Warnings
-	r.content.audit.Index = survey.IndexToDeliver()
+	r.content.maskWith(r.opts, cataloged, mask.Deliver, survey.IndexToDeliver())
 	return nil
 }
 

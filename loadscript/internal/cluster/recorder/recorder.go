@@ -101,7 +101,7 @@ func Record(ctx context.Context, out io.Writer, opts Options) (Result, error) {
 	if err := r.findSpans(ctx, source.Partitions); err != nil {
 		return Result{}, fmt.Errorf("%w: listing offsets: %w", kclient.ErrUnreachable, err)
 	}
-	r.content = newContent(ctx, opts, mask.Deliver, nil)
+	r.content = newContent(opts)
 	if err := r.rehearse(ctx); err != nil {
 		return Result{}, err
 	}

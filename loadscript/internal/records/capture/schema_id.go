@@ -72,7 +72,9 @@ func LikelySchemaID(data, header []byte) bool {
 // Translator replaces schema IDs. It is not safe for concurrent use.
 type Translator struct {
 	// IDs holds the replacement of each SchemaID that changes.
-	IDs     [Parts]map[string][]byte
+	IDs [Parts]map[string][]byte
+	// Decodes reports whether a part of a record decodes with the schema of its ID.
+	Decodes func(*Record, Part) bool
 	buffers [Parts][]byte
 }
 
@@ -87,7 +89,8 @@ func (t *Translator) Apply(r *Record) {
 			holder = r.Data(p)
 		}
 		from := SchemaID(*holder, nil)
-		if to := t.IDs[p][string(from)]; to != nil {
+		// A topic that has changed its format can hold 64-bit integers that begin like the ID of its schema.
+		if to := t.IDs[p][string(from)]; to != nil && (len(*holder) != 8 || holder != r.Data(p) || t.Decodes(r, p)) {
 			t.buffers[p] = append(append(t.buffers[p][:0], to...), (*holder)[len(from):]...)
 			*holder = t.buffers[p]
 		}

@@ -24,7 +24,11 @@ func (s *scope) openCapture(flow *plan.Produce) error {
 		return err
 	}
 	masks, audit := flow.Masks(), mask.Audit{Pass: mask.Deliver, Skip: replay.SkipUnmaskable, Index: replay.Originals}
-	translator := capture.Translator{IDs: replay.SchemaIDs}
+	captured := resolver(schemas, capture.Translator{})
+	codecs := [capture.Parts]*mask.Codec{mask.NewCodec(capture.Key, captured), mask.NewCodec(capture.Value, captured)}
+	translator := capture.Translator{IDs: replay.SchemaIDs, Decodes: func(r *capture.Record, p capture.Part) bool {
+		return codecs[p].Decode(r) == nil
+	}}
 	s.schemas = resolver(schemas, translator)
 	s.capture, err = datafile.Captured(source, func(r *capture.Record) (bool, error) {
 		if masks {

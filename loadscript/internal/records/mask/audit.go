@@ -67,8 +67,8 @@ func (a *Audit) IndexToDeliver() Index {
 // CheckAllowCopies fails for a path that is neither a rule's nor that of a place which one of the surveys has seen.
 func CheckAllowCopies(paths []string, surveys ...*Audit) error {
 	for _, path := range paths {
-		// Undeclared data is rare, so its path is valid even if these records have none.
-		part := strings.TrimSuffix(path, "."+undeclared)
+		// Undeclared and undecodable data can be rare, so their paths are valid even if these records have none.
+		part := strings.TrimSuffix(strings.TrimSuffix(path, "."+undeclared), "."+undecodable)
 		has := func(m *Masker) bool {
 			return slices.ContainsFunc(m.rules, func(r activeRule) bool { return r.isNamed(path) }) ||
 				slices.ContainsFunc(m.places, func(at *place) bool { return at.isNamed(path) || (at.parent == nil && at.isNamed(part)) })
@@ -130,7 +130,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 			f.Notes = append(f.Notes, m.unmasked())
 		}
 	}
-	return f, a.refusal(found)
+	return f, cmp.Or(a.refusal(found), a.checkUndecodable())
 }
 
 // copyFinding describes the copies of one rule's originals at one place.

@@ -339,42 +339,43 @@ func TestUndeclaredDataWithoutAMaskIsPassedOnOnlyOnRequest(t *testing.T) {
 	}
 }
 
-// Integers that are no messages must not excuse one that has room for a copy.
-func TestOnlyOneIntegerIsNotTakenForUndeclaredData(t *testing.T) {
-	const start, window = "{\"a\":1}|" + id + "\x0e\x00", "\x00\x00\x01\x8b\xcf\xe5\x68\x00"
-	const kept = `^warnings \[\]; unmasked in topic t: key\b`
-	const refused = `^refused: .* the key has the unknown field .* if the key is not Protobuf, keep it with --allow-copies "t:key.\(undeclared\)"`
-	for name, c := range map[string]struct{ key, want string }{
-		"an integer":                {"\x28\x01", kept + "$"},
-		"one byte more":             {"\x28\xe7\x25", refused},
-		"an integer and its window": {"\x81\x01" + window, refused},
-		"two integers":              {"\x2a\x08\x00\x00\x00\x00\x00\x00\x12\xe7", refused},
-		"a key of a window store":   {"\x2a\x0c" + window + "\x00\x00\x00\x00", refused},
+func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
+	const binary, uuid = "\x00\x00\x00\x00\x00\x00\x12\xe7\x00\x00\x01\x8b\xcf\xe5\x68\x00", `"0b0e7c52-3f5e-4a4e-9c3b-7d1f2a6c8e90"`
+	const refused, kept = `^refused: topic t has 1 binary key .* of "value.a".* --allow-copies "t:key.\(undecodable\)"$`, `^warnings \[\]; .*: key$`
+	for name, c := range map[string]struct{ original, key, allowed, want string }{
+		"a number":             {"4839", binary, "", refused},
+		"digits in a string":   {`"-4839"`, binary, "", refused},
+		"a UUID":               {uuid, binary, "", refused},
+		"a schema and window":  {"4839", id + "\x05\x02x" + binary[8:], "", refused},
+		"an unknown schema":    {"4839", id + "\x09\xce\x4b", "", refused},
+		"a name":               {`"Real1"`, binary, "", kept},
+		"a short number":       {"483", binary, "", kept},
+		"an integer":           {"4840", binary[:8], "", kept},
+		"text of two lines":    {"4839", "a\tb\r\nc", "", kept},
+		"a short key":          {"4839", "\x00\x01", "", kept},
+		"the data allowed":     {"4839", binary, "key.(undecodable)", kept},
+		"the rule allowed":     {"4839", binary, "value.a", kept},
+		"text in allowed data": {`"$"`, binary + "$", "key.(undecodable)", "^refused: .*key has a copy"},
 	} {
-		for _, others := range [][]string{nil, slices.Repeat([]string{start + "\x00\x01"}, 20)} {
-			records, o := append(others, start+c.key), masker(t, "value.a").opts
+		// The verdict does not depend on the order of the records.
+		original, other := `{"a":`+c.original+"}", `{"a":1}|`+c.key
+		for _, records := range [][]string{{original, other}, {other, original}} {
+			o := masker(t, "value.a").opts
+			o.AllowCopies = strings.Fields(c.allowed)
 			if got := judged(New(o), records); !regexp.MustCompile(c.want).MatchString(got) {
-				t.Errorf("%s among %d integers: got %s", name, len(others), got)
-			}
-			o.AllowCopies = []string{"t:key.(undeclared)"}
-			if got := judged(New(o), records); !regexp.MustCompile(kept).MatchString(got) {
-				t.Errorf("%s among %d integers, with the flag: got %s", name, len(others), got)
+				t.Errorf("%s: got %s", name, got)
 			}
 		}
 	}
-}
-
-func TestAnIntegerThatIsAlsoAMessageIsSearchedAsAnInteger(t *testing.T) {
-	got := judged(masker(t, "value.a"), []string{`{"a":234891265}|` + id + "\x0e\x00\x28\x01"})
-	if !strings.Contains(got, `key has a copy of "value.a"`) {
-		t.Errorf("got %s", got)
+	if got := judged(masker(t, "key"), []string{binary + "|4839"}); !strings.Contains(got, `--allow-copies "t:value.(undecodable)"`) {
+		t.Errorf("a binary value: got %s", got)
 	}
 }
 
 func TestUndeclaredDataCanBeAllowedBeforeItOccurs(t *testing.T) {
 	a, _, _ := surveyed(masker(t, "key"), false, []string{`{"a":1}|k`})
 	for path, valid := range map[string]bool{"value": true, "t:key": true, "u:key": false, "value.a": false} {
-		if err := CheckAllowCopies([]string{path + ".(undeclared)"}, a); (err == nil) != valid {
+		if err := CheckAllowCopies([]string{path + ".(undeclared)", path + ".(undecodable)"}, a); (err == nil) != valid {
 			t.Errorf("%s: got %v", path, err)
 		}
 	}

@@ -17,13 +17,14 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
 	isDocument := state == edited || c.Decode(r) == nil
 	if m.hides && state == untouched {
-		var err error
-		isDocument, err = m.checkUndeclared(r, p, isDocument)
-		if err != nil {
+		if err := m.checkUndeclared(p); err != nil {
 			return err
 		}
 	}
 	if !isDocument {
+		if isUndecodable(data) {
+			m.undecodable[p]++
+		}
 		m.left = appendRaw(m.left, data, root)
 		return nil
 	}

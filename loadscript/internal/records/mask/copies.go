@@ -53,6 +53,7 @@ func (m *Masker) remember(rule *activeRule, fields, constant []field) {
 		}
 		m.originals = append(m.originals, o)
 		rule.searched.add(m.record, true)
+		rule.binaryForms = rule.binaryForms || f.hasBinaryForm()
 	}
 }
 

@@ -9,8 +9,8 @@
 //	M1  A record is passed on only if every rule was applied wherever the record has its field.
 //	M2  Unless copies are allowed, no record is passed on in which the search finds an original of any record.
 //	    An Audit omits it, and fails if the copy is an e-mail address, or if such records are frequent.
-//	    Nor is one passed on with Protobuf data that its schema does not declare, which the search cannot read.
-//	    Data of 8 bytes with the schema ID of another subject is searched as an integer instead.
+//	    Nor is one passed on with Protobuf data that its schema does not declare, which the search cannot read,
+//	    or with an undecodable binary key or value, if an original is a number or a UUID.
 //	M3  A pseudonym depends only on the secret and the original, not on the topic, path or format, so joins survive.
 //	M4  No error quotes a record. The errors of decoders and encoders do, so they are never wrapped.
 //	M5  An Audit lists every path that stays unmasked, and counts the records that lack a rule's field.

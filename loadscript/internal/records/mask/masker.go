@@ -62,6 +62,8 @@ type Masker struct {
 	places []*place
 	// positional holds the kinds of data that remain in a part that only a schema ID gives its field names.
 	positional [capture.Parts]kinds
+	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
+	undecodable [capture.Parts]int
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -77,7 +79,9 @@ type activeRule struct {
 	searched tally
 	// kinds holds the kinds of the originals.
 	kinds kinds
-	raw   rawKind
+	// binaryForms says that an original to search for is a number or a UUID.
+	binaryForms bool
+	raw         rawKind
 }
 
 // tally counts records, each only once.

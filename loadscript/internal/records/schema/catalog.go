@@ -22,7 +22,8 @@ const (
 )
 
 // Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
-// can have the same ID, so a schema counts only if it decodes most of its samples. It is not safe for concurrent use.
+// can have the same ID, so a schema counts only if it is no chance, and decodes most of its samples. It is not safe for
+// concurrent use.
 type Catalog struct {
 	registry *Registry
 	topic    string
@@ -38,10 +39,12 @@ type catalogPart struct {
 	missing map[bool]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
+	votes                    lengthVotes
 }
 
 type catalogEntry struct {
 	capture.Schema
+	evidence
 	parsed           *schema.Schema
 	samples, decoded int
 }
@@ -58,18 +61,17 @@ func (r *Registry) Catalog(topic string) *Catalog {
 // Err returns the first failure of the registry, after which the catalog is incomplete.
 func (c *Catalog) Err() error { return c.err }
 
-// Resolve returns the schema of a capture.SchemaID, or nil.
-func (c *Catalog) Resolve(ctx context.Context, p capture.Part, id []byte) *capture.Schema {
-	if e := c.entry(ctx, p, id); e != nil {
+// Resolve returns the schema of a capture.SchemaID of the added records, or nil if it has none or is one only by chance.
+func (c *Catalog) Resolve(p capture.Part, id []byte) *capture.Schema {
+	if e := c.parts[p].entries[string(id)]; e != nil && !c.parts[p].votes.isChance(e) {
 		return &e.Schema
 	}
 	return nil
 }
 
-func (c *Catalog) entry(ctx context.Context, p capture.Part, id []byte) *catalogEntry {
+func (c *Catalog) entry(ctx context.Context, p capture.Part, id []byte, likely bool) *catalogEntry {
 	part := &c.parts[p]
 	e, known := part.entries[string(id)]
-	likely := capture.LikelySchemaID(id, nil)
 	if known || id == nil || c.err != nil || part.missing[likely] == maxFailedLookups {
 		return e
 	}
@@ -88,6 +90,7 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, id []byte) *catalog
 		e, c.err = nil, fmt.Errorf("the schemas of topic %s exceed %dMiB", c.topic, maxCatalogText>>20)
 	default:
 		c.text += e.parsed.Size()
+		e.certain = e.hasSubject(func(name string) bool { return name == p.Subject(c.topic) })
 	}
 	part.entries[string(id)] = e
 	return e
@@ -142,8 +145,10 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 			continue
 		}
 		part.records++
-		e := c.entry(ctx, p, capture.SchemaID(data, header))
-		if capture.LikelySchemaID(data, header) {
+		likely := capture.LikelySchemaID(data, header)
+		e := c.entry(ctx, p, capture.SchemaID(data, header), likely)
+		part.votes.add(e, data, header)
+		if likely {
 			part.likely++
 			if e == nil {
 				part.unknown++
@@ -172,8 +177,8 @@ func (c *Catalog) Describe(m *capture.Metadata) {
 		}
 		for _, id := range slices.Sorted(maps.Keys(part.entries)) {
 			switch e := part.entries[id]; {
-			case e == nil || e.samples == 0:
-			case 2*e.decoded >= e.samples:
+			case e == nil:
+			case 2*e.decoded >= e.samples && !part.votes.isChance(e):
 				m.Schemas = append(m.Schemas, e.Schema)
 			default:
 				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
