@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // The kinds of Value. Each has a row in valueKinds, a case in package gen's compiler, and usually a built-in of the
@@ -239,10 +240,11 @@ func checkList(v Value) string {
 	return unless(len(v.List) == 1 && 0 <= v.Lo && v.Lo <= v.Hi, "a list cannot have from %d to %d items", v.Lo, v.Hi)
 }
 
-var domainName = regexp.MustCompile(`^[\pL\pN.-]{0,253}$`)
+// The expression has no limit, because 253 copies of its class would take 10 MB at each start of loadscript.
+var domainName = regexp.MustCompile(`^[\pL\pN.-]*$`)
 
 func checkDomain(v Value) string {
-	return unless(domainName.MatchString(v.Text), "%.60q is not a domain name", v.Text)
+	return unless(domainName.MatchString(v.Text) && utf8.RuneCountInString(v.Text) <= 253, "%.60q is not a domain name", v.Text)
 }
 
 func checkBinary(v Value) string {
