@@ -414,6 +414,7 @@ func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 	}{
 		"among small ones":        {"u-key", []uint64{declared, 7001, 7002}},
 		"after a run that fits":   {"M", []uint64{declared, declared + 1, id1 + 0x1080, id1 + 0x1081, id1 + 0x1082}},
+		"half of them fit":        {"u-key", []uint64{declared, id1 + 0x1080}},
 		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}},
 		"one key, values' schema": {"u-value", []uint64{declared, declared}},
 	} {
@@ -450,9 +451,10 @@ func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	t.Parallel()
 	const small, large, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x82\x80\x01", "\x00\x00\x00\x00\x01\x00\x00\x07"
-	var unknownIDs []string
+	var unknownIDs, hugeIDs, distinct []string
 	for i := range byte(20) {
-		unknownIDs = append(unknownIDs, string([]byte{0, 0, 0, 1, i, 0, 0, 0}))
+		unknownIDs, hugeIDs = append(unknownIDs, string([]byte{0, 0, 0, 1, i, 0, 0, 0})), append(hugeIDs, string([]byte{0, 1, 0, 0, i, 0, 0, 0}))
+		distinct = append(distinct, large[:7]+string(1+i))
 	}
 	for name, c := range map[string]struct {
 		subject          string
@@ -461,6 +463,9 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 		"8 bytes in a mirrored topic": {"origin-key", nil, []string{large}},
 		"an integer with the ID":      {"t-key", []string{integer}, []string{large, large}},
 		"after many unknown IDs":      {"t-key", unknownIDs, []string{small}},
+		"8 bytes after huge integers": {"t-key", hugeIDs, []string{large}},
+		"among more integers":         {"Key", hugeIDs, distinct[:8]},
+		"with a schema of values":     {"u-value", nil, distinct},
 		"of another length":           {"Key", []string{"\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\x00\x00\x00\x00\x00\x00\x08"}, []string{small}},
 	} {
 		t.Run(name, func(t *testing.T) {

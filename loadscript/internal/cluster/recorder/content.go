@@ -170,7 +170,8 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 			note("the values of topic %s have schema IDs; a replay can translate them only if you capture with --schema-registry", name)
 		}
 		if m.Unresolved != "" {
-			note("topic %s: %s, so a replay cannot translate them; check that it is the registry of this cluster", name, m.Unresolved)
+			note("topic %s: %s, so a replay cannot translate them; if they are schema IDs, check that it is the registry of this cluster",
+				name, m.Unresolved)
 		}
 		all[name] = m
 	}

@@ -351,7 +351,7 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 		"a name":               {`"Real1"`, binary, "", kept},
 		"a short number":       {"483", binary, "", kept},
 		"an integer":           {"4840", binary[:8], "", kept},
-		"text of two lines":    {"4839", "a\tb\r\nc", "", kept},
+		"text of two lines":    {"4839", "a\x1fb\r\nc", "", kept},
 		"a short key":          {"4839", "\x00\x01", "", kept},
 		"the data allowed":     {"4839", binary, "key.(undecodable)", kept},
 		"the rule allowed":     {"4839", binary, "value.a", kept},
@@ -369,6 +369,13 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 	}
 	if got := judged(masker(t, "key"), []string{binary + "|4839"}); !strings.Contains(got, `--allow-copies "t:value.(undecodable)"`) {
 		t.Errorf("a binary value: got %s", got)
+	}
+}
+
+func TestAKeyThatCanBeAnIntegerOrAMessageIsSearchedAsBoth(t *testing.T) {
+	got := judged(masker(t, "value.a"), []string{`{"a":234887169}|` + id + "\x0e\x00\x18\x01"})
+	if !strings.Contains(got, `key has a copy of "value.a"`) || !strings.HasSuffix(got, ": key, key.m, key.n") {
+		t.Errorf("got %s", got)
 	}
 }
 

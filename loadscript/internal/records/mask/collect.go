@@ -28,6 +28,10 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		m.left = appendRaw(m.left, data, root)
 		return nil
 	}
+	// A narrow range of integers can pass for data with the schema of another subject, so the search reads both.
+	if state == untouched && c.prefix != nil && isBinaryInteger(data) && c.schema != nil && c.schema.subjects[p.Subject(m.opts.Topic)] == 0 {
+		m.left = appendRaw(m.left, data, root)
+	}
 
 	for _, rule := range m.byPart[p] {
 		c.edit(&edit{with: func(dst, _ []byte) []byte { return append(dst, "null"...) }}, rule.Path)

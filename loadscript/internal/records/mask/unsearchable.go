@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/internal/text"
@@ -42,8 +41,7 @@ func (m *Masker) checkUndeclared(p capture.Part) error {
 
 // isUndecodable reports whether data that is no document is neither text nor an integer, and long enough for a copy.
 func isUndecodable(data []byte) bool {
-	isBinary := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
-	return len(data) >= minWholeCopy && !isBinaryInteger(data) && (!utf8.Valid(data) || bytes.ContainsFunc(data, isBinary))
+	return len(data) >= minWholeCopy && !isBinaryInteger(data) && (!utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0)
 }
 
 var integerOrUUID = regexp.MustCompile(`^(-?\d+|` + uuidPattern + `)$`)
@@ -68,7 +66,8 @@ func (a *Audit) checkUndecodable() error {
 			}
 			if _, at := m.child(nil, m.places[p], []byte(undecodable)); !at.allowsCopies {
 				return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
-					"mask %s too, or, if that data is not personal, keep it with %s", m.opts.Topic,
+					"if that data has a schema, capture with its --schema-registry; otherwise mask %s too, or, if it is not personal, "+
+					"keep it with %s", m.opts.Topic,
 					text.Plural(m.undecodable[p], "binary "+p.String()), hider.Name, quote(m.places[p].withTopic()), allowFlag(at))
 			}
 		}

@@ -35,12 +35,16 @@ type Catalog struct {
 type catalogPart struct {
 	// entries holds nil for an ID that the registry lacks.
 	entries map[string]*catalogEntry
-	// missing counts those IDs by capture.LikelySchemaID, so that other binary data cannot use up the lookups.
-	missing map[bool]int
+	// missing counts those IDs by their class, so that other binary data cannot use up the lookups.
+	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	votes                    lengthVotes
+	// outcomes covers the data that begins with the magic byte.
+	outcomes outcomes
 }
+
+// idClass says whether an ID is as small as a registry's, and whether its data has the size of an integer.
+type idClass struct{ small, integer bool }
 
 type catalogEntry struct {
 	capture.Schema
@@ -53,7 +57,7 @@ type catalogEntry struct {
 func (r *Registry) Catalog(topic string) *Catalog {
 	c := &Catalog{registry: r, topic: topic}
 	for p := range c.parts {
-		c.parts[p] = catalogPart{entries: map[string]*catalogEntry{}, missing: map[bool]int{}}
+		c.parts[p] = catalogPart{entries: map[string]*catalogEntry{}, missing: map[idClass]int{}}
 	}
 	return c
 }
@@ -63,16 +67,17 @@ func (c *Catalog) Err() error { return c.err }
 
 // Resolve returns the schema of a capture.SchemaID of the added records, or nil if it has none or is one only by chance.
 func (c *Catalog) Resolve(p capture.Part, id []byte) *capture.Schema {
-	if e := c.parts[p].entries[string(id)]; e != nil && !c.parts[p].votes.isChance(e) {
+	if e := c.parts[p].entries[string(id)]; e != nil && !c.parts[p].isChance(e) {
 		return &e.Schema
 	}
 	return nil
 }
 
-func (c *Catalog) entry(ctx context.Context, p capture.Part, id []byte, likely bool) *catalogEntry {
-	part := &c.parts[p]
+func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte) *catalogEntry {
+	part, id := &c.parts[p], capture.SchemaID(data, header)
+	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == integerSize}
 	e, known := part.entries[string(id)]
-	if known || id == nil || c.err != nil || part.missing[likely] == maxFailedLookups {
+	if known || id == nil || c.err != nil || part.missing[class] == maxFailedLookups {
 		return e
 	}
 	e = &catalogEntry{Schema: capture.Schema{Part: p, ID: bytes.Clone(id)}}
@@ -85,7 +90,7 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, id []byte, likely b
 		e, c.err = nil, fmt.Errorf("a %s schema of topic %s: %w", p, c.topic, err)
 	case !found:
 		e = nil
-		part.missing[likely]++
+		part.missing[class]++
 	case c.text+e.parsed.Size() > maxCatalogText:
 		e, c.err = nil, fmt.Errorf("the schemas of topic %s exceed %dMiB", c.topic, maxCatalogText>>20)
 	default:
@@ -145,10 +150,9 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 			continue
 		}
 		part.records++
-		likely := capture.LikelySchemaID(data, header)
-		e := c.entry(ctx, p, capture.SchemaID(data, header), likely)
-		part.votes.add(e, data, header)
-		if likely {
+		e := c.entry(ctx, p, data, header)
+		part.weigh(e, data, header)
+		if capture.LikelySchemaID(data, header) {
 			part.likely++
 			if e == nil {
 				part.unknown++
@@ -178,7 +182,7 @@ func (c *Catalog) Describe(m *capture.Metadata) {
 		for _, id := range slices.Sorted(maps.Keys(part.entries)) {
 			switch e := part.entries[id]; {
 			case e == nil:
-			case 2*e.decoded >= e.samples && !part.votes.isChance(e):
+			case 2*e.decoded >= e.samples && !part.isChance(e):
 				m.Schemas = append(m.Schemas, e.Schema)
 			default:
 				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
