@@ -52,7 +52,8 @@ nodejs() {
 		return 1
 	fi
 }
-gomod() { (cd "$here/sarama" && go build -o "$dest/sarama/sarama" .); }
+# The low priority lets a concurrent build compile the standard library first, which both would otherwise do.
+gomod() { (cd "$here/sarama" && nice -n 19 go build -o "$dest/sarama/sarama" .); }
 
 fetch kafka-3 "$here/java/kafka-3.xml" jars "$here/java/kafka-3.xml"
 fetch kafka-4 "$here/java/kafka-4.xml" jars "$here/java/kafka-4.xml"

@@ -43,6 +43,8 @@ func enter(t *testing.T, files map[string]string) func(args []string, out, errs 
 		t.Fatal(err)
 	}
 	t.Setenv("GOTESTSUM_JSONFILE", "")
+	// With an empty build cache, vet would first analyze the standard library.
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -vet=off")
 	dir := t.TempDir()
 	for name, text := range files {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
