@@ -60,15 +60,15 @@ func (a *Audit) checkUndecodable() error {
 		}
 	}
 	for _, m := range a.Maskers {
-		for p := range capture.Parts {
-			if hider == nil || m.undecodable[p] == 0 {
+		for p, count := range m.undecodable {
+			if hider == nil || count == 0 {
 				continue
 			}
 			if _, at := m.child(nil, m.places[p], []byte(undecodable)); !at.allowsCopies {
 				return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
 					"if that data has a schema, capture with its --schema-registry; otherwise mask %s too, or, if it is not personal, "+
-					"keep it with %s", m.opts.Topic,
-					text.Plural(m.undecodable[p], "binary "+p.String()), hider.Name, quote(m.places[p].withTopic()), allowFlag(at))
+					"keep it with %s", m.opts.Topic, text.Plural(count, "binary "+m.places[p].name), hider.Name,
+					quote(m.places[p].withTopic()), allowFlag(at))
 			}
 		}
 	}

@@ -22,8 +22,8 @@ const (
 )
 
 // Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
-// can have the same ID, so a schema counts only if it is no chance, and decodes most of its samples. It is not safe for
-// concurrent use.
+// can have the same ID, so a schema counts only if chance does not explain its ID, and it decodes most of its samples. It
+// is not safe for concurrent use.
 type Catalog struct {
 	registry *Registry
 	topic    string
