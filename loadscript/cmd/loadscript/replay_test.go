@@ -407,16 +407,18 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 	t.Parallel()
 	const message, id1 = `syntax = "proto3"; message M { int64 id = 2; }`, 1 << 24
-	const declared, undeclared = id1 + 0x1001, id1 + 0x2801
+	const declared, undeclared, malformed = id1 + 0x1001, id1 + 0x2801, id1 + 0x1080
+	const doubt = "some keys of topic t can be binary integers, or data with the key schema 1.* subject t-key"
 	for name, c := range map[string]struct {
-		subject string
-		keys    []uint64
+		subject  string
+		keys     []uint64
+		doubtful bool
 	}{
-		"among small ones":        {"u-key", []uint64{declared, 7001, 7002}},
-		"after a run that fits":   {"M", []uint64{declared, declared + 1, id1 + 0x1080, id1 + 0x1081, id1 + 0x1082}},
-		"half of them fit":        {"u-key", []uint64{declared, id1 + 0x1080}},
-		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}},
-		"one key, values' schema": {"u-value", []uint64{declared, declared}},
+		"after a run that fits":   {"M", []uint64{declared, declared + 1, malformed, malformed + 1, malformed + 2}, false},
+		"among small ones":        {"u-key", []uint64{declared, 7001, 7002}, true},
+		"a frequent key":          {"u-key", []uint64{declared, declared, declared, malformed}, true},
+		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}, true},
+		"one key, values' schema": {"u-value", []uint64{declared, declared}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -427,34 +429,55 @@ func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 			source := listRegistry(t, registered{Subject: c.subject, Type: "PROTOBUF", Schema: message})
 			target := listRegistry(t, avroRecord("other", "O")) + " --register-schemas"
 			production, d := newTopicCluster(t, records...), replayDir{t, t.TempDir()}
-			replayed := func(flags string) []*kgo.Record {
-				production.expect(d.capture()+source+flags, plan.ExitPass, "")
+			replay := func(masks, flags string, want func(got, original *kgo.Record) bool) {
+				t.Helper()
 				staging := stagingCluster(t, 1)
-				staging.expect(d.run(`replay("c", speed = "max")`)+target, plan.ExitPass, "")
-				return staging.records()
+				staging.expect(d.run(`replay("c", speed = "max"`+masks+")")+flags, plan.ExitPass, "")
+				if got := staging.records(); !slices.EqualFunc(got, records, want) {
+					t.Errorf("the replay with %q and %q sent %+v", masks, flags, got)
+				}
+			}
+			unchanged := func(got, original *kgo.Record) bool { return bytes.Equal(got.Key, original.Key) }
+			joined := func(got, original *kgo.Record) bool {
+				return len(got.Key) == 8 && !unchanged(got, original) &&
+					string(got.Value) == fmt.Sprintf(`{"id":%d}`, int64(binary.BigEndian.Uint64(got.Key)))
 			}
 
-			if got := replayed(""); !slices.EqualFunc(got, records, func(a, b *kgo.Record) bool { return bytes.Equal(a.Key, b.Key) }) {
-				t.Errorf("the keys became %+v", got)
+			production.expect(d.capture()+source, plan.ExitPass, map[bool]string{true: doubt}[c.doubtful])
+			if c.doubtful {
+				stagingCluster(t, 1).expect(d.run(`replay("c")`)+target, plan.ExitConfig, doubt+".*--skip-topic-check")
+				target += " --skip-topic-check"
 			}
-			production.expect(d.capture()+source+" --mask value.id", plan.ExitConfig, `key of topic t repeats the originals of "value.id"`)
-			// The pseudonyms of the key and the field still join.
-			if got := replayed(" --mask value.id --mask key"); !slices.EqualFunc(got, records, func(a, b *kgo.Record) bool {
-				return len(a.Key) == 8 && !bytes.Equal(a.Key, b.Key) && string(a.Value) == fmt.Sprintf(`{"id":%d}`, int64(binary.BigEndian.Uint64(a.Key)))
-			}) {
-				t.Errorf("the masked records are %+v", got)
-			}
+			replay("", source, unchanged)
+			replay("", target, unchanged)
+			replay(`, mask = ["key", "value.id"]`, target, joined)
+
+			production.expect(d.capture()+source+" --mask value.id --allow-copies key.(undeclared)", plan.ExitConfig,
+				`key of topic t repeats the originals of "value.id"`)
+			production.expect(d.capture()+source+" --mask value.id --mask key", plan.ExitPass,
+				map[bool]string{true: "masking writes integers, although " + doubt}[c.doubtful])
+			replay("", source, joined)
 		})
 	}
+}
+
+func TestDoubtfulKeysAreSearchedAndMaskedByTheirSchema(t *testing.T) {
+	t.Parallel()
+	const key, value = "\x00\x00\x00\x00\x01\x82\x80\x01", `{"id":8193}`
+	c, d := newTopicCluster(t, kgo.KeyStringRecord(key, value), kgo.KeyStringRecord(key, value)), replayDir{t, t.TempDir()}
+	registry := listRegistry(t, registered{Subject: "u-value", Schema: `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`})
+	c.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "key.id of topic t repeats")
+	c.expect(d.capture()+registry+" --mask value.id --mask key.id", plan.ExitPass, "unmasked in topic t: nothing")
+	c.expect(d.capture()+registry, plan.ExitPass, "can be binary integers")
+	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, "key.id of topic t repeats")
 }
 
 func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	t.Parallel()
 	const small, large, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x82\x80\x01", "\x00\x00\x00\x00\x01\x00\x00\x07"
-	var unknownIDs, hugeIDs, distinct []string
+	var unknownIDs, hugeIDs []string
 	for i := range byte(20) {
 		unknownIDs, hugeIDs = append(unknownIDs, string([]byte{0, 0, 0, 1, i, 0, 0, 0})), append(hugeIDs, string([]byte{0, 1, 0, 0, i, 0, 0, 0}))
-		distinct = append(distinct, large[:7]+string(1+i))
 	}
 	for name, c := range map[string]struct {
 		subject          string
@@ -462,10 +485,9 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}{
 		"8 bytes in a mirrored topic": {"origin-key", nil, []string{large}},
 		"an integer with the ID":      {"t-key", []string{integer}, []string{large, large}},
-		"after many unknown IDs":      {"t-key", unknownIDs, []string{small}},
+		"after many unknown IDs":      {"Key", unknownIDs, []string{small}},
+		"8 bytes after unknown IDs":   {"t-key", unknownIDs, []string{large}},
 		"8 bytes after huge integers": {"t-key", hugeIDs, []string{large}},
-		"among more integers":         {"Key", hugeIDs, distinct[:8]},
-		"with a schema of values":     {"u-value", nil, distinct},
 		"of another length":           {"Key", []string{"\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\x00\x00\x00\x00\x00\x00\x08"}, []string{small}},
 	} {
 		t.Run(name, func(t *testing.T) {

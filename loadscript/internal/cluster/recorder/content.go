@@ -173,6 +173,9 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 			note("topic %s: %s, so a replay cannot translate them; if they are schema IDs, check that it is the registry of this cluster",
 				name, m.Unresolved)
 		}
+		if i := slices.IndexFunc(m.Schemas, func(s capture.Schema) bool { return s.Doubtful }); i >= 0 {
+			note("%s", m.Schemas[i].Doubt(name))
+		}
 		all[name] = m
 	}
 	return all

@@ -34,6 +34,8 @@ type Schema struct {
 	ID []byte `json:"id"`
 	// Inline says that some records have the ID in front of their data, and not in a header.
 	Inline bool `json:"inline,omitempty"`
+	// Doubtful says that the data with the ID can as well be binary integers that decode by chance.
+	Doubtful bool `json:"doubtful,omitempty"`
 	// Subjects holds the schema's version under each of its subjects, if the registry discloses them.
 	Subjects   map[string]int           `json:"subjects,omitempty"`
 	Definition registryclient.Version   `json:"definition"`
@@ -64,6 +66,12 @@ func (s *Schema) Parse() (*schema.Schema, error) {
 func (s *Schema) String() string {
 	frame, _ := schema.ReadFrame(s.ID, nil)
 	return fmt.Sprintf("%s schema %s", s.Part, frame)
+}
+
+// Doubt explains why the schema is Doubtful, and how to settle it.
+func (s *Schema) Doubt(topic string) string {
+	return fmt.Sprintf("some %ss of topic %s can be binary integers, or data with the %s: if they have that schema, register it "+
+		"under the subject %s and capture again", s.Part, topic, s, s.Part.Subject(topic))
 }
 
 // These limits bound the memory of decoded metadata, in which a token of two bytes can become a whole Schema.

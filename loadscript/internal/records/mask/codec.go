@@ -38,7 +38,7 @@ type Codec struct {
 
 type parsedSchema struct {
 	*schema.Schema
-	subjects map[string]int
+	stored *capture.Schema
 	// encoders is indexed by Protobuf message.
 	encoders map[string]schema.Encoder
 }
@@ -65,7 +65,7 @@ func (c *Codec) lookUp(id []byte) (*parsedSchema, error) {
 		clear(c.cache)
 		c.cachedText = parsed.Size()
 	}
-	c.cache[string(id)] = &parsedSchema{parsed, stored.Subjects, map[string]schema.Encoder{}}
+	c.cache[string(id)] = &parsedSchema{parsed, stored, map[string]schema.Encoder{}}
 	return c.cache[string(id)], nil
 }
 

@@ -29,7 +29,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		return nil
 	}
 	// A narrow range of integers can pass for data with the schema of another subject, so the search reads both.
-	if state == untouched && c.prefix != nil && isBinaryInteger(data) && c.schema != nil && c.schema.subjects[p.Subject(m.opts.Topic)] == 0 {
+	if state == untouched && c.prefix != nil && isBinaryInteger(data) && c.schema != nil && c.schema.stored.Subjects[p.Subject(m.opts.Topic)] == 0 {
 		m.left = appendRaw(m.left, data, root)
 	}
 

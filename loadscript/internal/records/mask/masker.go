@@ -64,6 +64,8 @@ type Masker struct {
 	positional [capture.Parts]kinds
 	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
 	undecodable [capture.Parts]int
+	// overruled is a doubtful schema whose data was masked as integers, or nil.
+	overruled *capture.Schema
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -176,6 +178,8 @@ func (r *activeRule) matchesHeader(name []byte) bool {
 	return strings.EqualFold(string(name), r.Header)
 }
 
+func (r *activeRule) replacesWhole() bool { return r.Path == "" && !r.Deferred }
+
 // partState says what masking has done to the key or the value.
 type partState int
 
@@ -194,6 +198,11 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (state partState, e
 	}
 	if err := c.Decode(r); err != nil {
 		return m.maskUndecodable(r, p, err)
+	}
+	// Integers that decode by chance must get the same pseudonyms as the others.
+	if c.schema != nil && c.schema.stored.Doubtful && isBinaryInteger(*data) && slices.ContainsFunc(rules, (*activeRule).replacesWhole) {
+		m.overruled = c.schema.stored
+		return m.maskUndecodable(r, p, nil)
 	}
 	for i, rule := range rules {
 		if rule.Deferred && !m.remembers {
@@ -217,7 +226,7 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (state partState, e
 func (m *Masker) maskUndecodable(r *capture.Record, p capture.Part, reason error) (state partState, err error) {
 	data, rules := r.Data(p), m.byPart[p]
 	// Without a schema ID, the data needs no decoding to be replaced as a whole.
-	whole := slices.IndexFunc(rules, func(r *activeRule) bool { return r.Path == "" && !r.Deferred })
+	whole := slices.IndexFunc(rules, (*activeRule).replacesWhole)
 	switch {
 	case whole >= 0 && !capture.LikelySchemaID(*data, r.SchemaHeader(p)):
 		*data, err = m.replaceRaw(rules[whole], *data)

@@ -22,8 +22,8 @@ const (
 )
 
 // Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
-// can have the same ID, so a schema counts only if chance does not explain its ID, and it decodes most of its samples. It
-// is not safe for concurrent use.
+// can have the same ID, so a schema counts only if it decodes most of its samples, and is doubtful if chance can explain
+// that. It is not safe for concurrent use.
 type Catalog struct {
 	registry *Registry
 	topic    string
@@ -39,8 +39,9 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	// outcomes covers the data that begins with the magic byte.
-	outcomes outcomes
+	outcomes                 outcomes
+	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
+	latest []byte
 }
 
 // idClass says whether an ID is as small as a registry's, and whether its data has the size of an integer.
@@ -65,19 +66,25 @@ func (r *Registry) Catalog(topic string) *Catalog {
 // Err returns the first failure of the registry, after which the catalog is incomplete.
 func (c *Catalog) Err() error { return c.err }
 
-// Resolve returns the schema of a capture.SchemaID of the added records, or nil if it has none or is one only by chance.
+// Resolve returns the schema of a capture.SchemaID of the added records, or nil.
 func (c *Catalog) Resolve(p capture.Part, id []byte) *capture.Schema {
-	if e := c.parts[p].entries[string(id)]; e != nil && !c.parts[p].isChance(e) {
-		return &e.Schema
+	e := c.parts[p].entries[string(id)]
+	if e == nil {
+		return nil
 	}
-	return nil
+	if e.Doubtful = !c.parts[p].outcomes.confirm(e); e.Doubtful && !e.decodesMost() {
+		return nil
+	}
+	return &e.Schema
 }
+
+func (e *catalogEntry) decodesMost() bool { return 2*e.decoded >= e.samples }
 
 func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte) *catalogEntry {
 	part, id := &c.parts[p], capture.SchemaID(data, header)
 	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == integerSize}
 	e, known := part.entries[string(id)]
-	if known || id == nil || c.err != nil || part.missing[class] == maxFailedLookups {
+	if known || id == nil || c.err != nil || (part.missing[class] >= maxFailedLookups && !c.isLatest(ctx, p, id)) {
 		return e
 	}
 	e = &catalogEntry{Schema: capture.Schema{Part: p, ID: bytes.Clone(id)}}
@@ -99,6 +106,20 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 	}
 	part.entries[string(id)] = e
 	return e
+}
+
+// isLatest reports whether an ID is that of the latest schema under the part's subject, which always deserves a lookup.
+func (c *Catalog) isLatest(ctx context.Context, p capture.Part, id []byte) bool {
+	part, r := &c.parts[p], c.registry
+	if part.latest == nil {
+		defer r.client.Close()
+		v, err := r.result(r.client.Version(ctx, p.Subject(c.topic), registryclient.Latest))
+		if err != nil && !isRefusal(err) {
+			c.err = fmt.Errorf("the latest %s schema of topic %s: %w", p, c.topic, err)
+		}
+		part.latest = schema.AppendHeader(nil, uint32(v.ID)) // No data has the ID 0 of a missing version.
+	}
+	return bytes.Equal(id, part.latest)
 }
 
 // fetch completes a schema that has its part and ID, and reports whether the registry has it.
@@ -151,7 +172,7 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 		}
 		part.records++
 		e := c.entry(ctx, p, data, header)
-		part.weigh(e, data, header)
+		part.outcomes.add(e, data, header)
 		if capture.LikelySchemaID(data, header) {
 			part.likely++
 			if e == nil {
@@ -175,21 +196,25 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 // Describe sets the schemas of the metadata, and what is unresolved.
 func (c *Catalog) Describe(m *capture.Metadata) {
 	for p := range capture.Parts {
-		part, before, problem := &c.parts[p], len(m.Schemas), ""
+		part, hasSchemas, problem := &c.parts[p], false, ""
 		if part.unknown > 0 {
 			problem = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
 		}
 		for _, id := range slices.Sorted(maps.Keys(part.entries)) {
-			switch e := part.entries[id]; {
-			case e == nil:
-			case 2*e.decoded >= e.samples && !part.isChance(e):
+			e := part.entries[id]
+			if e == nil {
+				continue
+			}
+			e.Doubtful = !part.outcomes.confirm(e)
+			hasSchemas = hasSchemas || (!e.Doubtful && e.decoded > 0)
+			if e.decodesMost() {
 				m.Schemas = append(m.Schemas, e.Schema)
-			default:
+			} else {
 				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
 			}
 		}
 		// In a part that has no schemas, a few records can start like an ID by chance.
-		if problem != "" && (len(m.Schemas) > before || 100*part.likely > part.records) {
+		if problem != "" && (hasSchemas || 100*part.likely > part.records) {
 			m.Unresolved = problem
 		}
 	}

@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
@@ -10,67 +9,53 @@ import (
 
 // A 64-bit integer, alone or with the bounds of a window, can begin like a schema ID, and a few also decode with that
 // schema. Such data has a fixed length of at most maxFixedSize, so the other data of that length shows what it is.
-// Chance does not explain minDistinct different keys or values that decode, if hardly any with their ID fails.
 const (
 	integerSize  = 8
 	maxFixedSize = 32
-	minDistinct  = 8
 )
 
-// outcomes counts, for each length, the keys or values that fit the schema of their ID and those that do not.
+// outcomes counts, for each length, the data that begins with the magic byte and fits the schema of its ID, and the rest.
 type outcomes [maxFixedSize + 1]struct{ fit, misfit int64 }
-
-func (o *outcomes) add(data []byte, fits bool) {
-	if fits {
-		o[len(data)].fit++
-	} else {
-		o[len(data)].misfit++
-	}
-}
 
 // evidence is what speaks for a schema being that of the data with its ID.
 type evidence struct {
 	// certain says that the schema has the topic's own subject, or that its ID came in a header or before long data.
-	certain  bool
-	outcomes outcomes
-	// distinct holds the first data that fits.
-	distinct []string
+	certain bool
+	// lengths marks those at which some data fits.
+	lengths [maxFixedSize + 1]bool
 }
 
-// weigh adds a key or value to the evidence. e is the entry of its ID, or nil.
-func (p *catalogPart) weigh(e *catalogEntry, data, header []byte) {
-	isShort := header == nil && len(data) <= maxFixedSize
+// add weighs a key or value. e is the entry of its ID, or nil.
+func (o *outcomes) add(e *catalogEntry, data, header []byte) {
 	switch {
-	case e != nil && isShort:
-		fits := e.certain || e.fits(data)
-		p.outcomes.add(data, fits)
-		e.outcomes.add(data, fits)
-		if fits && len(e.distinct) < minDistinct && !slices.Contains(e.distinct, string(data)) {
-			e.distinct = append(e.distinct, string(data))
+	case header != nil || len(data) > maxFixedSize:
+		if e != nil {
+			e.certain = true
 		}
-	case e != nil:
-		e.certain = true
-	case isShort && len(data) > 0 && data[0] == 0:
-		p.outcomes.add(data, false)
+	case e != nil && (e.certain || e.fits(data)):
+		e.lengths[len(data)] = true
+		o[len(data)].fit++
+	case len(data) > 0 && data[0] == 0:
+		o[len(data)].misfit++
 	}
 }
 
-// isChance reports whether the data with the ID of an entry only happens to begin like it.
-func (p *catalogPart) isChance(e *catalogEntry) bool {
-	// One frequent integer can prevail, but its schema is then most likely one that only values have.
+// confirm reports whether chance cannot explain the data with the ID of an entry.
+func (o *outcomes) confirm(e *catalogEntry) bool {
+	// The three bytes that remain of an integer decode so often that one frequent key can be the majority. So nearly all
+	// must fit, and a key must not have a schema that only values have, or the reverse.
 	other := [capture.Parts]capture.Part{capture.Value, capture.Key}[e.Part].Subject("")
 	servesPart := len(e.Subjects) == 0 || e.hasSubject(func(name string) bool { return !strings.HasSuffix(name, other) })
-	for length, own := range e.outcomes {
-		prevails := p.outcomes[length].fit >= p.outcomes[length].misfit && (servesPart || length != integerSize)
-		if own.fit > 0 && own.fit >= 9*own.misfit && (len(e.distinct) == minDistinct || prevails) {
-			return false
+	for length, n := range o {
+		if e.lengths[length] && n.fit >= n.misfit && (length != integerSize || (n.fit >= 9*n.misfit && servesPart)) {
+			return true
 		}
 	}
-	return !e.certain
+	return e.certain
 }
 
-// fits reports whether data that begins with the entry's ID can have its schema. The three bytes that remain of an
-// integer are often a Protobuf field, so they fit only if the schema declares it.
+// fits reports whether data that begins with the entry's ID can have its schema. The end of an integer is often a
+// Protobuf field, so it fits only if the schema declares that field.
 func (e *catalogEntry) fits(data []byte) bool {
 	frame, _ := schema.ReadFrame(data, nil) // The data has an ID.
 	if e.parsed.Undeclared(frame) != "" {

@@ -30,6 +30,12 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []
 		if s.Part == capture.Key && flow.Key.Kind != "captured" {
 			continue
 		}
+		if s.Doubtful {
+			if r.hasUnderSameID(ctx, &s, flow.Topic.Name) {
+				continue
+			}
+			return fmt.Errorf("%s; otherwise pass --skip-topic-check to send them unchanged", s.Doubt(replay.Topic))
+		}
 		id, err := r.translate(ctx, &s, targetSubjects(&s, flow), register)
 		if errors.Is(err, errNotRegistered) && r.hasUnderSameID(ctx, &s, flow.Topic.Name) {
 			continue
