@@ -295,8 +295,7 @@ func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
 		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry of its cluster, "+
 			"or, if that data only begins like a schema ID, pass --skip-topic-check to send it unchanged", flow.Value.Path, flow.Replay.Topic, m.Unresolved)
 	case m.Registry || o.RegisterSchemas:
-		schemas := slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool { return s.Doubtful && o.SkipTopicCheck })
-		return o.Registry.Translate(ctx, flow, schemas, o.RegisterSchemas)
+		return o.Registry.Translate(ctx, flow, m.Schemas, o.RegisterSchemas, o.SkipTopicCheck)
 	}
 	return nil
 }

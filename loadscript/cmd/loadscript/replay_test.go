@@ -452,24 +452,36 @@ func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 			replay("", target, unchanged)
 			replay(`, mask = ["key", "value.id"]`, target, joined)
 
-			production.expect(d.capture()+source+" --mask value.id --allow-copies key.(undeclared)", plan.ExitConfig,
-				`key of topic t repeats the originals of "value.id"`)
+			production.expect(d.capture()+source+" --mask value.id", plan.ExitConfig, `key of topic t repeats the originals of "value.id"`)
 			production.expect(d.capture()+source+" --mask value.id --mask key", plan.ExitPass,
-				map[bool]string{true: "masking writes integers, although " + doubt}[c.doubtful])
+				map[bool]string{true: "masking assumes integers, although " + doubt}[c.doubtful])
 			replay("", source, joined)
 		})
 	}
 }
 
-func TestDoubtfulKeysAreSearchedAndMaskedByTheirSchema(t *testing.T) {
+func TestDoubtfulKeysCanHaveTheirSchema(t *testing.T) {
 	t.Parallel()
 	const key, value = "\x00\x00\x00\x00\x01\x82\x80\x01", `{"id":8193}`
 	c, d := newTopicCluster(t, kgo.KeyStringRecord(key, value), kgo.KeyStringRecord(key, value)), replayDir{t, t.TempDir()}
-	registry := listRegistry(t, registered{Subject: "u-value", Schema: `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`})
+	const definition = `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`
+	registry := listRegistry(t, registered{Subject: "u-value", Schema: definition})
 	c.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "key.id of topic t repeats")
 	c.expect(d.capture()+registry+" --mask value.id --mask key.id", plan.ExitPass, "unmasked in topic t: nothing")
 	c.expect(d.capture()+registry, plan.ExitPass, "can be binary integers")
 	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, "key.id of topic t repeats")
+
+	// The destination's own subject settles the doubt.
+	staging, target := stagingCluster(t, 1), listRegistry(t, avroRecord("other", "O"), registered{Subject: "t-key", Schema: definition})
+	staging.expect(d.run(`replay("c", speed = "max")`)+target+" --skip-topic-check", plan.ExitPass, "")
+	if got := staging.records(); len(got) != 2 || string(got[0].Key) != key[:4]+"\x02"+key[5:] {
+		t.Errorf("got %+v", got)
+	}
+
+	// Integers with the same ID do not hide the copies.
+	integer := func() *kgo.Record { return kgo.KeyStringRecord(key[:5]+"\x00\x00\x07", value) }
+	mixed := newTopicCluster(t, integer(), integer(), integer(), kgo.KeyStringRecord(key, value), kgo.KeyStringRecord(key, value))
+	mixed.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "key.id of topic t repeats")
 }
 
 func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {

@@ -71,7 +71,7 @@ func (s *Schema) String() string {
 // Doubt explains why the schema is Doubtful, and how to settle it.
 func (s *Schema) Doubt(topic string) string {
 	return fmt.Sprintf("some %ss of topic %s can be binary integers, or data with the %s: if they have that schema, register it "+
-		"under the subject %s and capture again", s.Part, topic, s, s.Part.Subject(topic))
+		"under the subject %s before the capture", s.Part, topic, s, s.Part.Subject(topic))
 }
 
 // These limits bound the memory of decoded metadata, in which a token of two bytes can become a whole Schema.

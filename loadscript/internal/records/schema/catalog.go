@@ -72,13 +72,9 @@ func (c *Catalog) Resolve(p capture.Part, id []byte) *capture.Schema {
 	if e == nil {
 		return nil
 	}
-	if e.Doubtful = !c.parts[p].outcomes.confirm(e); e.Doubtful && !e.decodesMost() {
-		return nil
-	}
+	e.Doubtful = !c.parts[p].outcomes.confirm(e)
 	return &e.Schema
 }
-
-func (e *catalogEntry) decodesMost() bool { return 2*e.decoded >= e.samples }
 
 func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte) *catalogEntry {
 	part, id := &c.parts[p], capture.SchemaID(data, header)
@@ -207,7 +203,7 @@ func (c *Catalog) Describe(m *capture.Metadata) {
 			}
 			e.Doubtful = !part.outcomes.confirm(e)
 			hasSchemas = hasSchemas || (!e.Doubtful && e.decoded > 0)
-			if e.decodesMost() {
+			if 2*e.decoded >= e.samples {
 				m.Schemas = append(m.Schemas, e.Schema)
 			} else {
 				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)

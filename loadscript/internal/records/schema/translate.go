@@ -19,8 +19,8 @@ import (
 var errNotRegistered = errors.New("register it there, or pass --register-schemas")
 
 // Translate finds the captured schemas of a replay in this registry, and gives the flow their IDs. It changes the
-// registry only if register is set.
-func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []capture.Schema, register bool) error {
+// registry only if register is set. A doubtful schema that it cannot confirm is an error, unless keepDoubtful is set.
+func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []capture.Schema, register, keepDoubtful bool) error {
 	defer r.client.Close()
 	replay := flow.Replay
 	replay.SchemaIDs = [capture.Parts]map[string][]byte{{}, {}}
@@ -30,17 +30,18 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []
 		if s.Part == capture.Key && flow.Key.Kind != "captured" {
 			continue
 		}
-		if s.Doubtful {
-			if r.hasUnderSameID(ctx, &s, flow.Topic.Name) {
-				continue
-			}
-			return fmt.Errorf("%s; otherwise pass --skip-topic-check to send them unchanged", s.Doubt(replay.Topic))
+		subjects := targetSubjects(&s, flow)
+		if s.Doubtful { // Only the destination's own subject shows that its records have the schema.
+			subjects = []string{s.Part.Subject(flow.Topic.Name)}
 		}
-		id, err := r.translate(ctx, &s, targetSubjects(&s, flow), register)
-		if errors.Is(err, errNotRegistered) && r.hasUnderSameID(ctx, &s, flow.Topic.Name) {
+		id, err := r.translate(ctx, &s, subjects, register && !s.Doubtful)
+		switch missing := errors.Is(err, errNotRegistered); {
+		case missing && ((s.Doubtful && keepDoubtful) || r.hasUnderSameID(ctx, &s, flow.Topic.Name)):
 			continue
-		}
-		if err != nil {
+		case missing && s.Doubtful:
+			return fmt.Errorf("%s, or under %s in this registry; otherwise pass --skip-topic-check to send them unchanged",
+				s.Doubt(replay.Topic), subjects[0])
+		case err != nil:
 			return fmt.Errorf("%s of the captured topic %s: %w", &s, replay.Topic, err)
 		}
 		if !bytes.Equal(id, s.ID) {
