@@ -522,17 +522,34 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
+func TestADeclaredSchemaConfirmsThatOfDoubtfulValues(t *testing.T) {
+	t.Parallel()
+	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	production := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ab")))
+	production.expect(d.capture()+listRegistry(t, avroRecord("u-key", "U", "city")), plan.ExitPass, "can be binary integers")
+	target := listRegistry(t, avroRecord("other", "O"), avroRecord("named-value", "U", "city"))
+	staging.expect(d.run(`replay("c", speed = "max", schema = gen.schema(subject = "named-value"))`)+target, plan.ExitPass, "")
+	if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(2, "ab")) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
 	t.Parallel()
 	const id1, window = "\x00\x00\x00\x00\x01\x00", "\x00\x00\x01\x8b\xcf\xe5\x68\x00"
-	const value, refusal = `{"id":16777217,"name":"Adaline"}`, `3 binary keys that masking cannot decode.* "value.id".*"t:key.\(undecodable\)"`
-	// The last key is also a message with an unknown field.
-	c := newTopicCluster(t, kgo.KeyStringRecord(id1+"\x00\x01"+window, value), kgo.KeyStringRecord(id1+"\x00\x02"+window, value),
-		kgo.KeyStringRecord(id1+"\x81\x01"+window, value))
+	const value, refusal = `{"id":16777217,"name":"Adaline"}`, `2 binary keys that masking cannot decode.* "value.id".*"t:key.\(undecodable\)"`
+	records := func() []*kgo.Record {
+		return []*kgo.Record{kgo.KeyStringRecord(id1+"\x00\x01"+window, value), kgo.KeyStringRecord(id1+"\x00\x02"+window, value)}
+	}
+	c := newTopicCluster(t, records()...)
 	registry := listRegistry(t, registered{Subject: "u-value", Type: "PROTOBUF", Schema: `syntax = "proto3"; message M { string a = 1; }`})
 	d := replayDir{t, t.TempDir()}
 	c.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, refusal+".*no file was written")
 	c.expect(d.capture()+registry+" --mask value.id --allow-copies t:key.(undecodable)", plan.ExitPass, "unmasked in topic t: key, value.name")
 	c.expect(d.capture()+registry+" --mask value.name", plan.ExitPass, "unmasked in topic t: key, value.id")
 	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, refusal)
+
+	// The other keys do not excuse a message that has room for a copy.
+	mixed := newTopicCluster(t, append(records(), kgo.KeyStringRecord(id1+"\x2a\x08Adaline0", value))...)
+	mixed.expect(d.capture()+registry+" --mask value.name", plan.ExitConfig, `unknown field 5.* if the key is not Protobuf.*"t:key.\(undeclared\)"`)
 }

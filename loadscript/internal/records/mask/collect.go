@@ -17,9 +17,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
 	isDocument := state == edited || c.Decode(r) == nil
 	if m.hides && state == untouched {
-		var err error
-		isDocument, err = m.checkUndeclared(p, isDocument)
-		if err != nil {
+		if err := m.checkUndeclared(p, data); err != nil {
 			return err
 		}
 	}

@@ -21,29 +21,23 @@ const (
 	undecodable = "(undecodable)"
 )
 
-// checkUndeclared checks a key or value without a mask that the codec has tried to decode, and reports whether the
-// search can read it as a document.
-func (m *Masker) checkUndeclared(p capture.Part, decoded bool) (isDocument bool, err error) {
+// checkUndeclared checks a key or value without a mask that the codec has tried to decode.
+func (m *Masker) checkUndeclared(p capture.Part, data []byte) error {
 	c, found := m.codecs[p], ""
 	if c.format() == schema.Protobuf {
 		found = c.schema.Undeclared(c.frame)
 	}
-	if found == "" {
-		return decoded, nil
+	// As a message, an integer has only one byte after the ID, the message index and a tag. That is too short to be a copy.
+	if found == "" || (c.schema.stored.Doubtful && isBinaryInteger(data)) {
+		return nil
 	}
-	// Data that does not fit a doubtful schema is undecodable, or an integer. As a message, an integer has only one byte
-	// after the ID, the message index and a tag, which is too short to be a copy.
-	if c.schema.stored.Doubtful {
-		return false, nil
-	}
-
 	_, at := m.child(nil, m.places[p], []byte(undeclared))
 	if at.allowsCopies {
 		at.records.add(m.record, true)
-		return decoded, nil
+		return nil
 	}
-	return false, fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
-		"is not personal, keep it with %s", c.frame, p, found, allowFlag(at))
+	return fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
+		"is not personal, or if the %[2]s is not Protobuf, keep it with %[4]s", c.frame, p, found, allowFlag(at))
 }
 
 // isUndecodable reports whether data that is no document is neither text nor an integer, and long enough for a copy.

@@ -31,8 +31,11 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []
 			continue
 		}
 		subjects := targetSubjects(&s, flow)
-		if s.Doubtful { // Only the destination's own subject shows that its records have the schema.
+		if s.Doubtful { // Only the destination's subject shows that its records have the schema.
 			subjects = []string{s.Part.Subject(flow.Topic.Name)}
+			if s.Part == capture.Value {
+				subjects[0] = cmp.Or(replay.Subject, subjects[0])
+			}
 		}
 		id, err := r.translate(ctx, &s, subjects, register && !s.Doubtful)
 		switch missing := errors.Is(err, errNotRegistered); {
