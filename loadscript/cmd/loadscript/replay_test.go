@@ -522,15 +522,16 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
-func TestADeclaredSchemaConfirmsThatOfDoubtfulValues(t *testing.T) {
+func TestEitherSubjectOfTheDestinationConfirmsDoubtfulValues(t *testing.T) {
 	t.Parallel()
-	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
-	production := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ab")))
+	production, d := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ab"))), replayDir{t, t.TempDir()}
 	production.expect(d.capture()+listRegistry(t, avroRecord("u-key", "U", "city")), plan.ExitPass, "can be binary integers")
-	target := listRegistry(t, avroRecord("other", "O"), avroRecord("named-value", "U", "city"))
-	staging.expect(d.run(`replay("c", speed = "max", schema = gen.schema(subject = "named-value"))`)+target, plan.ExitPass, "")
-	if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(2, "ab")) {
-		t.Errorf("got %+v", got)
+	for _, subject := range []string{"named-value", "t-value"} {
+		staging, target := stagingCluster(t, 1), listRegistry(t, avroRecord("named-value", "O"), avroRecord(subject, "U", "city"))
+		staging.expect(d.run(`replay("c", speed = "max", schema = gen.schema(subject = "named-value"))`)+target, plan.ExitPass, "")
+		if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(2, "ab")) {
+			t.Errorf("with the schema under %s, got %+v", subject, got)
+		}
 	}
 }
 
@@ -551,5 +552,5 @@ func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
 
 	// The other keys do not excuse a message that has room for a copy.
 	mixed := newTopicCluster(t, append(records(), kgo.KeyStringRecord(id1+"\x2a\x08Adaline0", value))...)
-	mixed.expect(d.capture()+registry+" --mask value.name", plan.ExitConfig, `unknown field 5.* if the key is not Protobuf.*"t:key.\(undeclared\)"`)
+	mixed.expect(d.capture()+registry+" --mask value.name", plan.ExitConfig, `unknown field 5.* is not personal, and the key has that schema or none.*"t:key.\(undeclared\)"`)
 }

@@ -36,8 +36,8 @@ func (m *Masker) checkUndeclared(p capture.Part, data []byte) error {
 		at.records.add(m.record, true)
 		return nil
 	}
-	return fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if that is the right schema and the data "+
-		"is not personal, or if the %[2]s is not Protobuf, keep it with %[4]s", c.frame, p, found, allowFlag(at))
+	return fmt.Errorf("by its schema %s, the %s has %s, which masking cannot check: if the data is not personal, and the "+
+		"%[2]s has that schema or none, keep it with %[4]s", c.frame, p, found, allowFlag(at))
 }
 
 // isUndecodable reports whether data that is no document is neither text nor an integer, and long enough for a copy.

@@ -33,8 +33,8 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []
 		subjects := targetSubjects(&s, flow)
 		if s.Doubtful { // Only the destination's subject shows that its records have the schema.
 			subjects = []string{s.Part.Subject(flow.Topic.Name)}
-			if s.Part == capture.Value {
-				subjects[0] = cmp.Or(replay.Subject, subjects[0])
+			if s.Part == capture.Value && replay.Subject != "" {
+				subjects = append(subjects, replay.Subject)
 			}
 		}
 		id, err := r.translate(ctx, &s, subjects, register && !s.Doubtful)
