@@ -526,11 +526,13 @@ func TestEitherSubjectOfTheDestinationConfirmsDoubtfulValues(t *testing.T) {
 	t.Parallel()
 	production, d := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ab"))), replayDir{t, t.TempDir()}
 	production.expect(d.capture()+listRegistry(t, avroRecord("u-key", "U", "city")), plan.ExitPass, "can be binary integers")
-	for _, subject := range []string{"named-value", "t-value"} {
-		staging, target := stagingCluster(t, 1), listRegistry(t, avroRecord("named-value", "O"), avroRecord(subject, "U", "city"))
+	// The declared subject takes precedence over the topic's.
+	for _, subjects := range [][2]string{{"named-value", "t-value"}, {"t-value", "other"}} {
+		staging := stagingCluster(t, 1)
+		target := listRegistry(t, avroRecord("named-value", "O"), avroRecord(subjects[0], "U", "city"), avroRecord(subjects[1], "U", "city"))
 		staging.expect(d.run(`replay("c", speed = "max", schema = gen.schema(subject = "named-value"))`)+target, plan.ExitPass, "")
 		if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(2, "ab")) {
-			t.Errorf("with the schema under %s, got %+v", subject, got)
+			t.Errorf("with the schema under %s, got %+v", subjects, got)
 		}
 	}
 }

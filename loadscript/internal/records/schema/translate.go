@@ -34,7 +34,7 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []
 		if s.Doubtful { // Only the destination's subject shows that its records have the schema.
 			subjects = []string{s.Part.Subject(flow.Topic.Name)}
 			if s.Part == capture.Value && replay.Subject != "" {
-				subjects = append(subjects, replay.Subject)
+				subjects = []string{replay.Subject, subjects[0]}
 			}
 		}
 		id, err := r.translate(ctx, &s, subjects, register && !s.Doubtful)
