@@ -89,8 +89,10 @@ func (t *Translator) Apply(r *Record) {
 			holder = r.Data(p)
 		}
 		from := SchemaID(*holder, nil)
+		to := t.IDs[p][string(from)]
 		// A topic that has changed its format can hold 64-bit integers that begin like the ID of its schema.
-		if to := t.IDs[p][string(from)]; to != nil && (len(*holder) != 8 || holder != r.Data(p) || t.Decodes(r, p)) {
+		isInteger := to != nil && holder == r.Data(p) && len(*holder) == 8 && !t.Decodes(r, p)
+		if to != nil && !isInteger {
 			t.buffers[p] = append(append(t.buffers[p][:0], to...), (*holder)[len(from):]...)
 			*holder = t.buffers[p]
 		}

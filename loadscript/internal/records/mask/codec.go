@@ -80,6 +80,11 @@ func (c *Codec) format() schema.Type {
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
 
+// isDoubtfulInteger reports whether the current data can as well be an integer as have its schema.
+func (c *Codec) isDoubtfulInteger(data []byte) bool {
+	return c.schema != nil && c.schema.stored.Doubtful && isBinaryInteger(data)
+}
+
 // binary returns the bytes for which a string of the document can stand, or nil if it is only text. Protobuf
 // writes bytes in base64, and Avro with one character for each.
 func (c *Codec) binary(text []byte) (data []byte) {

@@ -29,7 +29,8 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		return nil
 	}
 	// A narrow range of integers can pass for data with the schema of another subject, so the search reads both.
-	if state == untouched && c.prefix != nil && isBinaryInteger(data) && c.schema != nil && c.schema.stored.Subjects[p.Subject(m.opts.Topic)] == 0 {
+	beginsWithID := c.prefix != nil && c.schema != nil
+	if state == untouched && beginsWithID && isBinaryInteger(data) && c.schema.stored.Subjects[p.Subject(m.opts.Topic)] == 0 {
 		m.left = appendRaw(m.left, data, root)
 	}
 

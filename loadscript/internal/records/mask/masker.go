@@ -200,7 +200,7 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (state partState, e
 		return m.maskUndecodable(r, p, err)
 	}
 	// Integers that decode by chance must get the same pseudonyms as the others.
-	if c.schema != nil && c.schema.stored.Doubtful && isBinaryInteger(*data) && slices.ContainsFunc(rules, (*activeRule).replacesWhole) {
+	if c.isDoubtfulInteger(*data) && slices.ContainsFunc(rules, (*activeRule).replacesWhole) {
 		m.overruled = c.schema.stored
 		return m.maskUndecodable(r, p, nil)
 	}

@@ -28,7 +28,7 @@ func (m *Masker) checkUndeclared(p capture.Part, data []byte) error {
 		found = c.schema.Undeclared(c.frame)
 	}
 	// As a message, an integer has only one byte after the ID, the message index and a tag. That is too short to be a copy.
-	if found == "" || (c.schema.stored.Doubtful && isBinaryInteger(data)) {
+	if found == "" || c.isDoubtfulInteger(data) {
 		return nil
 	}
 	_, at := m.child(nil, m.places[p], []byte(undeclared))
@@ -60,12 +60,17 @@ func (a *Audit) checkUndecodable() error {
 			}
 		}
 	}
+	if hider == nil {
+		return nil
+	}
+
 	for _, m := range a.Maskers {
 		for p, count := range m.undecodable {
-			if hider == nil || count == 0 {
+			if count == 0 {
 				continue
 			}
-			if _, at := m.child(nil, m.places[p], []byte(undecodable)); !at.allowsCopies {
+			_, at := m.child(nil, m.places[p], []byte(undecodable))
+			if !at.allowsCopies {
 				return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
 					"if that data has a schema, capture with its --schema-registry; otherwise mask %s too, or, if it is not personal, "+
 					"keep it with %s", m.opts.Topic, text.Plural(count, "binary "+m.places[p].name), hider.Name,

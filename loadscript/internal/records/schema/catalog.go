@@ -80,9 +80,17 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 	part, id := &c.parts[p], capture.SchemaID(data, header)
 	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == integerSize}
 	e, known := part.entries[string(id)]
-	if known || id == nil || c.err != nil || (part.missing[class] >= maxFailedLookups && !c.isLatest(ctx, p, id)) {
+	if known || id == nil || c.err != nil {
 		return e
 	}
+	// The latest schema of the part's own subject deserves a lookup even if other data has used them up.
+	if part.missing[class] >= maxFailedLookups {
+		latest := c.latestID(ctx, p)
+		if !bytes.Equal(id, latest) {
+			return nil
+		}
+	}
+
 	e = &catalogEntry{Schema: capture.Schema{Part: p, ID: bytes.Clone(id)}}
 	found, err := c.registry.fetch(ctx, c.topic, &e.Schema)
 	if found && err == nil {
@@ -104,18 +112,17 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 	return e
 }
 
-// isLatest reports whether an ID is that of the latest schema under the part's subject, which always deserves a lookup.
-func (c *Catalog) isLatest(ctx context.Context, p capture.Part, id []byte) bool {
-	part, r := &c.parts[p], c.registry
+// latestID returns the capture.SchemaID of the latest version of a part's subject. It asks the registry only once.
+func (c *Catalog) latestID(ctx context.Context, p capture.Part) []byte {
+	part := &c.parts[p]
 	if part.latest == nil {
-		defer r.client.Close()
-		v, err := r.result(r.client.Version(ctx, p.Subject(c.topic), registryclient.Latest))
-		if err != nil && !isRefusal(err) {
+		v, _, err := c.registry.latest(ctx, p.Subject(c.topic))
+		if err != nil {
 			c.err = fmt.Errorf("the latest %s schema of topic %s: %w", p, c.topic, err)
 		}
 		part.latest = schema.AppendHeader(nil, uint32(v.ID)) // No data has the ID 0 of a missing version.
 	}
-	return bytes.Equal(id, part.latest)
+	return part.latest
 }
 
 // fetch completes a schema that has its part and ID, and reports whether the registry has it.

@@ -47,7 +47,11 @@ func (o *outcomes) confirm(e *catalogEntry) bool {
 	other := [capture.Parts]capture.Part{capture.Value, capture.Key}[e.Part].Subject("")
 	servesPart := len(e.Subjects) == 0 || e.hasSubject(func(name string) bool { return !strings.HasSuffix(name, other) })
 	for length, n := range o {
-		if e.lengths[length] && n.fit >= n.misfit && (length != integerSize || (n.fit >= 9*n.misfit && servesPart)) {
+		prevails := n.fit >= n.misfit
+		if length == integerSize {
+			prevails = n.fit >= 9*n.misfit && servesPart
+		}
+		if e.lengths[length] && prevails {
 			return true
 		}
 	}

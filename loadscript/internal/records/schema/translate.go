@@ -31,15 +31,14 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []
 			continue
 		}
 		subjects := targetSubjects(&s, flow)
-		if s.Doubtful { // Only the destination's subject shows that its records have the schema.
-			subjects = []string{s.Part.Subject(flow.Topic.Name)}
-			if s.Part == capture.Value && replay.Subject != "" {
-				subjects = []string{replay.Subject, subjects[0]}
-			}
+		if s.Doubtful {
+			subjects = confirmingSubjects(s.Part, flow)
 		}
 		id, err := r.translate(ctx, &s, subjects, register && !s.Doubtful)
-		switch missing := errors.Is(err, errNotRegistered); {
-		case missing && ((s.Doubtful && keepDoubtful) || r.hasUnderSameID(ctx, &s, flow.Topic.Name)):
+		missing := errors.Is(err, errNotRegistered)
+		keepsID := missing && ((s.Doubtful && keepDoubtful) || r.hasUnderSameID(ctx, &s, flow.Topic.Name))
+		switch {
+		case keepsID:
 			continue
 		case missing && s.Doubtful:
 			return fmt.Errorf("%s, or under %s in this registry; otherwise pass --skip-topic-check to send them unchanged",
@@ -90,6 +89,15 @@ func targetSubjects(s *capture.Schema, flow *plan.Produce) []string {
 		first = cmp.Or(flow.Replay.Subject, first)
 	}
 	return slices.Compact([]string{first, s.Part.Subject(flow.Topic.Name), source})
+}
+
+// confirmingSubjects returns the subjects that show that the destination's records have a schema. The declared one is first.
+func confirmingSubjects(p capture.Part, flow *plan.Produce) []string {
+	own := p.Subject(flow.Topic.Name)
+	if p == capture.Value && flow.Replay.Subject != "" {
+		return []string{flow.Replay.Subject, own}
+	}
+	return []string{own}
 }
 
 // Foreign reports whether a schema, which was found by its ID alone, is registered only for other topics than a replay's.
@@ -167,10 +175,16 @@ func (r *Registry) hasUnderSameID(ctx context.Context, s *capture.Schema, topic 
 
 // HasSubject reports whether the registry shows a live version of a subject.
 func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error) {
+	_, found, err := r.latest(ctx, subject)
+	return found, err
+}
+
+// latest returns the latest version of a subject, and reports whether the registry shows one.
+func (r *Registry) latest(ctx context.Context, subject string) (v registryclient.Version, found bool, err error) {
 	defer r.client.Close()
-	_, err := r.result(r.client.Version(ctx, subject, registryclient.Latest))
+	v, err = r.result(r.client.Version(ctx, subject, registryclient.Latest))
 	if isRefusal(err) {
-		return false, nil
+		return v, false, nil
 	}
-	return err == nil, err
+	return v, err == nil, err
 }
