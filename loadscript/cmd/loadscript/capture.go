@@ -37,15 +37,14 @@ and with --schema-registry its schemas, which a replay needs to translate their 
 value.FIELD, key, key.FIELD or header.NAME. TOPIC:PATH applies to one topic, PATH=JSON sets a constant, and
 PATH=shape keeps the positions of digits, letters and punctuation, as a ZIP code needs.
 
-A masked capture reads the topics up to four times. It fails if a path matches nothing, a record cannot be decoded, an
-original e-mail address remains, or another field often repeats the originals. It omits a record with a rarer copy of any
-record's original. It prints the paths that stay unmasked: read them, because a renamed field is written. PATH? omits the
-warning about records that lack the field.
+A masked capture reads the topics up to four times. It fails if a path matches nothing, a record cannot be decoded, or
+other fields often repeat the originals, and omits a record with a rare copy. It prints the paths that stay unmasked: read
+them, because a renamed field is written. PATH? omits the warning about records that lack the field.
 
-A time is a duration before now (15m), a duration after now (+5m), now, a date and time (2026-11-27T09:00:00Z, or
-"2026-11-27 09:00" in the local time zone), or Unix milliseconds. The command waits for a --to in the future.
+A time is a duration before now (15m) or after it (+5m), now, a date and time (2026-11-27T09:00:00Z, or the local
+"2026-11-27 09:00"), or Unix milliseconds. The command waits for a future --to.
 
-The file appears only once it is complete and verified, and only its owner can read it.`
+The file appears only once it is verified, and only its owner can read it.`
 
 type captureFlags struct {
 	// cluster holds the flags that say how to reach the cluster.
@@ -155,6 +154,9 @@ func (f *captureFlags) options(args []string, now time.Time) (o recorder.Options
 			"name the data, as in --mask value.email")
 	}
 	if err := masking.readSecret(); err != nil {
+		return o, err
+	}
+	if o.Formats, err = masking.formats(); err != nil {
 		return o, err
 	}
 	o.Secret, o.SkipUnmaskable, o.AllowCopies = masking.secret, masking.skip, masking.allowCopies

@@ -14,7 +14,7 @@ import (
 // sharedFlagGroups are the flags of run that other commands have too. The page prints each group once.
 var sharedFlagGroups = []struct{ title, names string }{
 	{"Script flags", "allow-copies|allow-read|brokers|command-config|import-omb|mask-secret-file|max-steps|omb-driver|" +
-		"only|param|schema-registry|seed|skip-unmaskable|trust-schema-ids"},
+		"only|param|read-as|schema-registry|seed|skip-unmaskable|trust-schema-ids"},
 	{"Security flags", "sasl-.*|tls.*"},
 	{"Registry security flags", "schema-registry-.*"},
 	{"Setup flags", "allow-captured-topic|cluster|kafka-home|only-new-topics|prepare-limit|register-schemas|" +

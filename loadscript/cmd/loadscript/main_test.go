@@ -42,6 +42,7 @@ var newerFlags = []string{"allow_captured_topic", "allow_read", "schema_registry
 	"schema_registry_password_file", "schema_registry_user", "segment", "start_at", "hook", "hook_timeout", "while",
 	"waive", "expect_restarts", "correctness_only",
 	"mask_secret_file", "skip_unmaskable", "register_schemas", "skip_topic_check", "live_report", "allow_copies", "trust_schema_ids",
+	"read_as",
 	"tls_keystore", "tls_keystore_password_file", "tls_truststore", "tls_truststore_password_file"}
 
 // TestScriptsKeepTheirParameters: a new flag breaks no script.

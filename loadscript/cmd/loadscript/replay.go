@@ -20,11 +20,12 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/records/schema"
 )
 
-// maskFlags are the flags for masking that captures and replays share.
+// maskFlags are the flags that captures and replays share, for masking and for the format of the records.
 type maskFlags struct {
 	secretFile  string
 	skip        bool
 	allowCopies []string
+	readAs      []string
 	secret      []byte
 }
 
@@ -34,6 +35,16 @@ func (f *maskFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.skip, "skip-unmaskable", false, "omit the captured records that cannot be masked, instead of refusing them all")
 	flags.StringArrayVar(&f.allowCopies, "allow-copies", nil,
 		"accept masked values at this unmasked `path`, or anywhere if it is the masked path; can be repeated")
+	flags.StringArrayVar(&f.readAs, "read-as", nil,
+		"`format` of data that may have schema IDs: key=binary or orders:value=schema")
+}
+
+func (f *maskFlags) formats() (capture.Formats, error) {
+	formats, err := capture.ParseFormats(f.readAs)
+	if err != nil {
+		return nil, usagef("--read-as: %v", err)
+	}
+	return formats, nil
 }
 
 // readSecret reads the file once, because it may be a pipe.
@@ -61,6 +72,7 @@ func (f *maskFlags) readSecret() error {
 type replayCheck struct {
 	flags    *maskFlags
 	trustIDs bool
+	formats  capture.Formats
 	registry *schema.Registry
 	progress io.Writer
 	notes    []plan.Problem
@@ -68,11 +80,13 @@ type replayCheck struct {
 	surveys []*mask.Audit
 }
 
-func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
-	if err := c.flags.readSecret(); err != nil {
+func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
+	c.formats, err = c.flags.formats()
+	if err = cmp.Or(err, c.flags.readSecret()); err != nil {
 		return err
 	}
 	replaces := false
+	var first *plan.Produce
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
 		// calls holds the flows of each replay(…), which are adjacent.
@@ -86,6 +100,7 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
 				calls = append(calls, nil)
 			}
 			calls[len(calls)-1] = append(calls[len(calls)-1], flow)
+			first = cmp.Or(first, flow)
 			replaces = replaces || flow.Masks() || flow.Key.Value != nil
 		}
 		for _, flows := range calls {
@@ -102,6 +117,12 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) error {
 	if err := mask.CheckAllowCopies(c.flags.allowCopies, c.surveys...); err != nil {
 		return usagef("%v", err)
 	}
+	if first == nil && len(c.formats) > 0 {
+		return usagef("--read-as applies only to replay(…), which the script lacks")
+	}
+	for _, note := range c.formats.Unused() {
+		c.note(first, note)
+	}
 	return nil
 }
 
@@ -111,10 +132,7 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	sources := map[*plan.Produce]datafile.Source{}
 	for _, flow := range flows {
 		flow.Replay.Secret, flow.Replay.SkipUnmaskable, flow.Replay.AllowCopies = c.flags.secret, c.flags.skip, c.flags.allowCopies
-		source, err := datafile.Decode(flow.Value.File.Source[0])
-		if err == nil && c.registry != nil && !source.Selection.Metadata.Registry {
-			err = c.assumeSchemas(ctx, flow, source)
-		}
+		source, err := c.open(ctx, flow)
 		if err != nil {
 			return err
 		}
@@ -184,6 +202,23 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	return nil
 }
 
+// open returns the capture of a flow, after it has given the flow the schemas that the registry and the flags add or remove.
+func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.Source, error) {
+	source, err := datafile.Decode(flow.Value.File.Source[0])
+	if err != nil {
+		return source, err
+	}
+	m := &source.Selection.Metadata
+	if m.Registry {
+		c.formats.Settle(flow.Replay.Topic, m)
+		flow.Replay.HasSchemas = len(m.Schemas) > 0
+	} else if c.registry != nil {
+		err = c.assumeSchemas(ctx, flow, source)
+	}
+	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
+	return source, err
+}
+
 // note adds a note for the terminal and for the report.
 func (c *replayCheck) note(flow *plan.Produce, text string) {
 	c.notes, flow.Replay.Notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: text}), append(flow.Replay.Notes, text)
@@ -221,6 +256,10 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 		return nil
 	})
 	catalog.Describe(m)
+	// The replay keeps the IDs in any case, so neither unchecked ones nor other topics' doubtful schemas are a reason to stop.
+	m.Unchecked = [capture.Parts]bool{}
+	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool { return s.Doubtful && !s.Mixed && schema.Foreign(&s, flow) })
+	c.formats.Settle(flow.Replay.Topic, m)
 	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool {
 		foreign := schema.Foreign(&s, flow)
 		if foreign {
@@ -231,14 +270,16 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 	if len(m.Schemas) > 0 {
 		c.note(flow, fmt.Sprintf("the capture has no schemas of topic %s, so its IDs are taken to be those of --schema-registry", flow.Replay.Topic))
 	}
-	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
 	return err
 }
 
 // applyMasks gives all records of a flow to an audit, and counts those that it keeps.
 func (c *replayCheck) applyMasks(ctx context.Context, flow *plan.Produce, source datafile.Source, audit *mask.Audit) (*mask.Masker, int64, error) {
-	masker, err := gen.NewMasker(flow, source.Selection.Metadata.Schemas)
+	masker, err := gen.NewMasker(flow, source.Selection.Metadata)
 	if err != nil {
+		return nil, 0, err
+	}
+	if err := masker.CheckDoubts(); err != nil {
 		return nil, 0, err
 	}
 	audit.Maskers = append(audit.Maskers, masker)
@@ -290,12 +331,18 @@ func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
 	if err != nil {
 		return err
 	}
-	switch m := source.Selection.Metadata; {
+	m := &source.Selection.Metadata
+	for p := range capture.Parts {
+		if m.Unchecked[p] && (p == capture.Value || flow.Key.Kind == "captured") {
+			flow.Replay.Doubt = m.Doubt(flow.Replay.Topic, p)
+		}
+	}
+	switch {
 	case m.Unresolved != "" && !o.SkipTopicCheck:
 		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry of its cluster, "+
 			"or, if that data only begins like a schema ID, pass --skip-topic-check to send it unchanged", flow.Value.Path, flow.Replay.Topic, m.Unresolved)
 	case m.Registry || o.RegisterSchemas:
-		return o.Registry.Translate(ctx, flow, m.Schemas, o.RegisterSchemas, o.SkipTopicCheck)
+		return o.Registry.Translate(ctx, flow, m, o.RegisterSchemas)
 	}
 	return nil
 }

@@ -403,22 +403,36 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 	empty.expect(d.run(`replay("c", to = "t")`), plan.ExitConfig, "12 partitions")
 }
 
+const doubt = "some keys of topic t can be binary integers, or data with .*--read-as t:key=binary.*--read-as t:key=schema"
+
+func keyed(keys ...string) (records []*kgo.Record) {
+	for _, key := range keys {
+		records = append(records, kgo.KeyStringRecord(key, "v"))
+	}
+	return records
+}
+
+// wideIntegers returns 64-bit integers that begin like more missing schema IDs than a capture looks up.
+func wideIntegers(second byte) (keys []string) {
+	for i := range byte(20) {
+		keys = append(keys, string([]byte{0, second, 0, 1, i, 0, 0, 0}))
+	}
+	return keys
+}
+
 // Each case has 64-bit integers as keys, of which some begin like schema ID 1 and decode with that schema.
 func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 	t.Parallel()
 	const message, id1 = `syntax = "proto3"; message M { int64 id = 2; }`, 1 << 24
 	const declared, undeclared, malformed = id1 + 0x1001, id1 + 0x2801, id1 + 0x1080
-	const doubt = "some keys of topic t can be binary integers, or data with the key schema 1.* subject t-key"
 	for name, c := range map[string]struct {
-		subject  string
-		keys     []uint64
-		doubtful bool
+		subject string
+		keys    []uint64
 	}{
-		"after a run that fits":   {"M", []uint64{declared, declared + 1, malformed, malformed + 1, malformed + 2}, false},
-		"among small ones":        {"u-key", []uint64{declared, 7001, 7002}, true},
-		"a frequent key":          {"u-key", []uint64{declared, declared, declared, malformed}, true},
-		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}, true},
-		"one key, values' schema": {"u-value", []uint64{declared, declared}, true},
+		"all decode":              {"u-key", []uint64{declared, declared + 1, declared + 2}},
+		"few decode":              {"M", []uint64{malformed, malformed + 1, declared}},
+		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}},
+		"the topic's old subject": {"t-key", []uint64{declared, 7001, 7002}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -442,79 +456,85 @@ func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 				return len(got.Key) == 8 && !unchanged(got, original) &&
 					string(got.Value) == fmt.Sprintf(`{"id":%d}`, int64(binary.BigEndian.Uint64(got.Key)))
 			}
+			const masks, asBinary = `, mask = ["key", "value.id"]`, " --read-as t:key=binary"
 
-			production.expect(d.capture()+source, plan.ExitPass, map[bool]string{true: doubt}[c.doubtful])
-			if c.doubtful {
-				stagingCluster(t, 1).expect(d.run(`replay("c")`)+target, plan.ExitConfig, doubt+".*--skip-topic-check")
-				target += " --skip-topic-check"
-			}
-			replay("", source, unchanged)
-			replay("", target, unchanged)
-			replay(`, mask = ["key", "value.id"]`, target, joined)
+			production.expect(d.capture()+source, plan.ExitPass, doubt)
+			stagingCluster(t, 1).expect(d.run(`replay("c")`)+target+" --skip-topic-check", plan.ExitConfig, doubt)
+			stagingCluster(t, 1).expect(d.run(`replay("c"`+masks+")")+source, plan.ExitScript, doubt)
+			replay("", source+" --skip-topic-check", unchanged)
+			replay("", asBinary, unchanged)
+			replay(masks, target+asBinary, joined)
 
 			production.expect(d.capture()+source+" --mask value.id", plan.ExitConfig, `key of topic t repeats the originals of "value.id"`)
-			production.expect(d.capture()+source+" --mask value.id --mask key", plan.ExitPass,
-				map[bool]string{true: "masking assumes integers, although " + doubt}[c.doubtful])
-			replay("", source, joined)
+			production.expect(d.capture()+source+" --mask value.id --mask key", plan.ExitConfig, doubt+".*no file was written")
+			production.expect(d.capture()+source+" --mask value.id --mask key"+asBinary, plan.ExitPass, "")
+			replay("", target, joined)
 		})
 	}
 }
 
-func TestDoubtfulKeysCanHaveTheirSchema(t *testing.T) {
+func TestDoubtfulKeysAreSearchedByTheirSchema(t *testing.T) {
 	t.Parallel()
 	const key, value = "\x00\x00\x00\x00\x01\x82\x80\x01", `{"id":8193}`
-	c, d := newTopicCluster(t, kgo.KeyStringRecord(key, value), kgo.KeyStringRecord(key, value)), replayDir{t, t.TempDir()}
-	const definition = `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`
-	registry := listRegistry(t, registered{Subject: "u-value", Schema: definition})
+	framed := func() *kgo.Record { return kgo.KeyStringRecord(key, value) }
+	c, d := newTopicCluster(t, framed(), framed()), replayDir{t, t.TempDir()}
+	registry := listRegistry(t, registered{Subject: "u-key", Schema: `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`})
 	c.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "key.id of topic t repeats")
 	c.expect(d.capture()+registry+" --mask value.id --mask key.id", plan.ExitPass, "unmasked in topic t: nothing")
-	c.expect(d.capture()+registry, plan.ExitPass, "can be binary integers")
-	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, "key.id of topic t repeats")
+	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, "2 binary keys that masking cannot decode")
 
-	// The destination's own subject settles the doubt.
-	staging, target := stagingCluster(t, 1), listRegistry(t, avroRecord("other", "O"), registered{Subject: "t-key", Schema: definition})
-	staging.expect(d.run(`replay("c", speed = "max")`)+target+" --skip-topic-check", plan.ExitPass, "")
-	if got := staging.records(); len(got) != 2 || string(got[0].Key) != key[:4]+"\x02"+key[5:] {
-		t.Errorf("got %+v", got)
+	// Integers do not hide a copy, whether they use up the lookups or have the same ID.
+	after := func(integers ...string) topicCluster {
+		var records []*kgo.Record
+		for _, integer := range integers {
+			records = append(records, kgo.KeyStringRecord(integer, `{"id":1}`))
+		}
+		return newTopicCluster(t, append(records, framed())...)
 	}
-
-	// Integers with the same ID do not hide the copies.
-	integer := func() *kgo.Record { return kgo.KeyStringRecord(key[:5]+"\x00\x00\x07", value) }
-	mixed := newTopicCluster(t, integer(), integer(), integer(), kgo.KeyStringRecord(key, value), kgo.KeyStringRecord(key, value))
-	mixed.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "key.id of topic t repeats")
+	after(wideIntegers(0)...).expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "1 binary key that masking cannot decode")
+	mixed := after(slices.Repeat([]string{key[:5] + "\x00\x00\x07"}, 3)...)
+	mixed.expect(d.capture()+registry+" --mask value.id", plan.ExitPass, "omits 1 of 4 records.*key.id has a copy")
+	mixed.expect(d.capture()+registry, plan.ExitPass, doubt)
+	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max", mask = ["value.id"])`)+registry, plan.ExitPass, "key.id has a copy")
 }
 
 func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	t.Parallel()
-	const small, large, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x82\x80\x01", "\x00\x00\x00\x00\x01\x00\x00\x07"
-	var unknownIDs, hugeIDs []string
-	for i := range byte(20) {
-		unknownIDs, hugeIDs = append(unknownIDs, string([]byte{0, 0, 0, 1, i, 0, 0, 0})), append(hugeIDs, string([]byte{0, 1, 0, 0, i, 0, 0, 0}))
-	}
+	const id1 = "\x00\x00\x00\x00\x01"
+	const small, large, twelve, integer = id1 + "\x02", id1 + "\x82\x80\x01", id1 + "\x82\x80\x80\x80\x80\x80\x01", id1 + "\x00\x00\x07"
 	for name, c := range map[string]struct {
 		subject          string
 		integers, framed []string
+		// answer is the format without which the replay is refused.
+		answer string
 	}{
-		"8 bytes in a mirrored topic": {"origin-key", nil, []string{large}},
-		"an integer with the ID":      {"t-key", []string{integer}, []string{large, large}},
-		"after many unknown IDs":      {"Key", unknownIDs, []string{small}},
-		"8 bytes after unknown IDs":   {"t-key", unknownIDs, []string{large}},
-		"8 bytes after huge integers": {"t-key", hugeIDs, []string{large}},
-		"of another length":           {"Key", []string{"\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\x00\x00\x00\x00\x00\x00\x08"}, []string{small}},
+		"8 bytes in their own topic":    {"t-key", nil, []string{large}, ""},
+		"8 bytes in a mirrored topic":   {"origin-key", nil, []string{large}, "schema"},
+		"12 bytes in a mirrored topic":  {"origin-key", nil, []string{twelve}, "schema"},
+		"several sizes":                 {"origin-key", nil, append(slices.Repeat([]string{large}, 120), small), ""},
+		"an integer with the ID":        {"t-key", []string{integer}, []string{large, large}, "schema"},
+		"after many with the ID":        {"Key", slices.Repeat([]string{integer}, 120), []string{small}, ""},
+		"8 bytes after many of them":    {"Key", slices.Repeat([]string{integer}, 120), []string{large}, "schema"},
+		"after many unknown IDs":        {"Key", wideIntegers(0), []string{small}, "binary"},
+		"8 bytes after huge integers":   {"t-key", wideIntegers(1), []string{large}, "schema"},
+		"beside integers without an ID": {"Key", []string{id1[:4] + "\x00\x00\x00\x07"}, []string{small}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var records []*kgo.Record
-			for _, key := range slices.Concat(c.integers, c.framed) {
-				records = append(records, kgo.KeyStringRecord(key, "v"))
-			}
 			want := slices.Clone(c.integers)
 			for _, key := range c.framed {
 				want = append(want, key[:4]+"\x02"+key[5:])
 			}
 			staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
-			newTopicCluster(t, records...).expect(d.capture()+listRegistry(t, registered{Subject: c.subject, Schema: `"long"`}), plan.ExitPass, "")
-			staging.expect(d.run(`replay("c", speed = "max")`)+listRegistry(t, avroRecord("other", "O"))+" --register-schemas", plan.ExitPass, "")
+			source := listRegistry(t, registered{Subject: c.subject, Schema: `"long"`})
+			newTopicCluster(t, keyed(slices.Concat(c.integers, c.framed)...)...).expect(d.capture()+source, plan.ExitPass, "")
+
+			replay := d.run(`replay("c", speed = "max")`) + listRegistry(t, avroRecord("other", "O")) + " --register-schemas"
+			if c.answer != "" {
+				staging.expect(replay, plan.ExitConfig, doubt)
+				replay += " --read-as key=" + c.answer
+			}
+			staging.expect(replay, plan.ExitPass, "")
 			if got := staging.records(); !slices.EqualFunc(got, want, func(r *kgo.Record, key string) bool { return string(r.Key) == key }) {
 				t.Errorf("got %+v", got)
 			}
@@ -522,19 +542,25 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
-func TestEitherSubjectOfTheDestinationConfirmsDoubtfulValues(t *testing.T) {
+func TestAFormatThatCannotApplyIsRefusedOrReported(t *testing.T) {
 	t.Parallel()
-	production, d := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ab"))), replayDir{t, t.TempDir()}
-	production.expect(d.capture()+listRegistry(t, avroRecord("u-key", "U", "city")), plan.ExitPass, "can be binary integers")
-	// The declared subject takes precedence over the topic's.
-	for _, subjects := range [][2]string{{"named-value", "t-value"}, {"t-value", "other"}} {
-		staging := stagingCluster(t, 1)
-		target := listRegistry(t, avroRecord("named-value", "O"), avroRecord(subjects[0], "U", "city"), avroRecord(subjects[1], "U", "city"))
-		staging.expect(d.run(`replay("c", speed = "max", schema = gen.schema(subject = "named-value"))`)+target, plan.ExitPass, "")
-		if got := staging.records(); len(got) != 1 || !bytes.Equal(got[0].Value, avroData(2, "ab")) {
-			t.Errorf("with the schema under %s, got %+v", subjects, got)
-		}
-	}
+	const id1, replay = "\x00\x00\x00\x00\x01", `replay("c", to = "u", speed = "max")`
+	source, target := listRegistry(t, registered{Subject: "Key", Schema: `"long"`}), listRegistry(t)+" --register-schemas"
+	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+
+	mixed := newTopicCluster(t, keyed(id1+"\x02", id1+"\x82\x80\x01", id1+"\x00\x00\x07")...)
+	mixed.expect(d.capture()+source+" --read-as key=long", plan.ExitConfig, "not a format such as key=binary")
+	mixed.expect(d.capture()+source+" --read-as key=binary --read-as key=schema", plan.ExitConfig, "pass only one")
+	mixed.expect(d.capture()+source+" --read-as u:key=binary", plan.ExitPass, "u:key=binary has no effect")
+	staging.expect(d.run(replay)+target+" --read-as key=schema --read-as t:key=binary", plan.ExitConfig, "its integers cannot be told from")
+	staging.expect(d.run(`produce("t"), rate = 1, duration = "1s"`)+" --read-as key=binary", plan.ExitConfig, "only to replay")
+
+	// The IDs that nobody has looked up keep their meaning on the captured cluster.
+	wide := newTopicCluster(t, keyed(append(wideIntegers(0), id1+"\x82\x80\x01")...)...)
+	wide.expect(d.capture()+source, plan.ExitPass, "too many to look up")
+	wide.expect(d.run(replay)+source+" --read-as value=schema", plan.ExitPass, "value=schema has no effect")
+	staging.expect(d.run(replay)+target, plan.ExitConfig, doubt)
+	staging.expect(d.run(replay)+target+" --read-as key=schema", plan.ExitConfig, "too many schema IDs that the registry lacks")
 }
 
 func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {

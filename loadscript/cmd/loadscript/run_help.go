@@ -28,7 +28,7 @@ var otherFlagGroups = []flagGroup{
 	{"Schema registry flags", "schema-registry register-schemas schema-registry-user schema-registry-password-file " +
 		"schema-registry-token-file schema-registry-ca schema-registry-cert schema-registry-key"},
 	{"Hook flags", "hook while hook-timeout expect-restarts waive"},
-	{"Replay flags", "allow-captured-topic mask-secret-file skip-unmaskable allow-copies trust-schema-ids"},
+	{"Replay flags", "allow-captured-topic mask-secret-file skip-unmaskable allow-copies read-as trust-schema-ids"},
 	{"Distributed run flags", "segment run-id start-at"},
 }
 

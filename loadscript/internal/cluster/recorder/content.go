@@ -54,17 +54,28 @@ func newContent(opts Options) *content {
 	return c
 }
 
+// describe returns the schemas of a topic after a pass.
+func (c *content) describe(opts Options, topic string) (m capture.Metadata) {
+	if catalog := c.topics[topic].catalog; catalog != nil {
+		m.Registry = true
+		catalog.Describe(&m)
+		opts.Formats.Settle(topic, &m)
+	}
+	return m
+}
+
 // maskWith makes a pass mask its records by the schemas that an earlier pass has cataloged.
-func (c *content) maskWith(opts Options, cataloged *content, pass mask.Pass, index mask.Index) {
+func (c *content) maskWith(opts Options, cataloged *content, pass mask.Pass, index mask.Index) error {
 	c.audit = mask.Audit{Pass: pass, Skip: opts.SkipUnmaskable, Index: index}
 	for _, name := range opts.Topics {
-		resolve := func(capture.Part, []byte) *capture.Schema { return nil }
-		if catalog := cataloged.topics[name].catalog; catalog != nil {
-			resolve = catalog.Resolve
+		masker := mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Metadata: cataloged.describe(opts, name),
+			AllowCopies: opts.AllowCopies})
+		if err := masker.CheckDoubts(); err != nil {
+			return fmt.Errorf("%w: %w", ErrMask, err)
 		}
-		masker := mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Resolve: resolve, AllowCopies: opts.AllowCopies})
 		c.topics[name].masker, c.audit.Maskers = masker, append(c.audit.Maskers, masker)
 	}
+	return nil
 }
 
 // admit masks a record, and reports whether it may be written.
@@ -96,39 +107,46 @@ func (r *recorder) rehearse(ctx context.Context) error {
 	if len(r.opts.Mask) == 0 || r.remaining() == 0 {
 		return nil
 	}
-	// Only all records together tell a schema ID from other binary data, so a pass of its own catalogs the schemas.
-	var passes []*content
-	cataloged, index := newContent(r.opts), mask.Index{}
-	if r.opts.Registry != nil {
-		passes = append(passes, cataloged)
-	}
 	audits := []mask.Pass{mask.Survey}
 	if mask.Searches(r.opts.Mask, r.opts.AllowCopies) {
 		audits = []mask.Pass{mask.Collect, mask.Survey}
 	}
-	for _, pass := range audits {
-		c := newContent(Options{Topics: r.opts.Topics})
-		c.maskWith(r.opts, cataloged, pass, index)
-		passes = append(passes, c)
+	passes := len(audits) + 1
+	if r.opts.Registry != nil {
+		passes++
 	}
-
-	progress := r.opts.Progress
-	progressOf := func(pass int) func(float64) {
-		return func(done float64) { progress((float64(pass) + done) / float64(len(passes)+1)) }
-	}
-	r.opts.Progress = progressOf(len(passes))
-	for i, pass := range passes {
+	progress, finished := r.opts.Progress, 0
+	r.opts.Progress = func(done float64) { progress((float64(finished) + done) / float64(passes)) }
+	read := func(c *content) error {
 		trial := *r
-		trial.content, trial.spans, trial.opts.Progress = pass, nil, progressOf(i)
+		trial.content, trial.spans = c, nil
 		for _, s := range r.spans {
 			trial.spans = append(trial.spans, new(*s))
 		}
-		if err := trial.copy(ctx); err != nil {
+		err := trial.copy(ctx)
+		finished++
+		return err
+	}
+
+	// Only all records together tell a schema ID from other binary data, so a pass of its own catalogs the schemas.
+	cataloged, index := newContent(r.opts), mask.Index{}
+	if r.opts.Registry != nil {
+		if err := read(cataloged); err != nil {
 			return err
 		}
 	}
+	var survey *mask.Audit
+	for _, pass := range audits {
+		c := newContent(Options{Topics: r.opts.Topics})
+		if err := c.maskWith(r.opts, cataloged, pass, index); err != nil {
+			return err
+		}
+		if err := read(c); err != nil {
+			return err
+		}
+		survey = &c.audit
+	}
 
-	survey := &passes[len(passes)-1].audit
 	if err := mask.CheckAllowCopies(r.opts.AllowCopies, survey); err != nil {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
@@ -137,8 +155,7 @@ func (r *recorder) rehearse(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
 	r.result.Notes, r.result.Warnings = findings.Notes, findings.Warnings
-	r.content.maskWith(r.opts, cataloged, mask.Deliver, survey.IndexToDeliver())
-	return nil
+	return r.content.maskWith(r.opts, cataloged, mask.Deliver, survey.IndexToDeliver())
 }
 
 // metadata describes the topics after their records are written, and notes what a replay will lack.
@@ -153,8 +170,9 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 	all := map[string]capture.Metadata{}
 	for _, name := range r.topics.Names() {
 		t := r.content.topics[name]
-		m := capture.Metadata{Codec: codecs[slices.Index(t.byCodec[:], slices.Max(t.byCodec[:]))], Settings: map[string]string{},
-			MaskedKeys: mask.ChangesKeys(r.opts.Mask, name), Registry: t.catalog != nil}
+		m := r.content.describe(r.opts, name)
+		m.Codec, m.Settings = codecs[slices.Index(t.byCodec[:], slices.Max(t.byCodec[:]))], map[string]string{}
+		m.MaskedKeys = mask.ChangesKeys(r.opts.Mask, name)
 		described, err := configs.On(name, nil)
 		if err != nil || described.Err != nil {
 			note("the settings of topic %s could not be read, so a replay uses the defaults; they need the DescribeConfigs ACL", name)
@@ -164,19 +182,20 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 				m.Settings[c.Key] = *c.Value
 			}
 		}
-		if t.catalog != nil {
-			t.catalog.Describe(&m)
-		} else if 2*t.withID > t.records {
+		if !m.Registry && 2*t.withID > t.records {
 			note("the values of topic %s have schema IDs; a replay can translate them only if you capture with --schema-registry", name)
 		}
 		if m.Unresolved != "" {
 			note("topic %s: %s, so a replay cannot translate them; if they are schema IDs, check that it is the registry of this cluster",
 				name, m.Unresolved)
 		}
-		if i := slices.IndexFunc(m.Schemas, func(s capture.Schema) bool { return s.Doubtful }); i >= 0 {
-			note("%s", m.Schemas[i].Doubt(name))
+		for p := range capture.Parts {
+			if doubt := m.Doubt(name, p); doubt != nil {
+				note("for a replay to another registry, %v", doubt)
+			}
 		}
 		all[name] = m
 	}
+	r.result.Notes = append(r.result.Notes, r.opts.Formats.Unused()...)
 	return all
 }

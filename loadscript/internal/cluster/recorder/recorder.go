@@ -39,6 +39,8 @@ type Options struct {
 
 	// Registry supplies the schemas of the records. It may be nil.
 	Registry *schema.Registry
+	// Formats settles which data has them.
+	Formats capture.Formats
 	// Mask applies to each record before it is written. An empty Secret stands for a random one.
 	Mask   []mask.Rule
 	Secret []byte

@@ -110,10 +110,8 @@ func (c *Check) Run(p *plan.Plan) error {
 		var topics []string
 		byTopic := map[string][]writer{}
 		for _, w := range writers(s) {
-			if r := s.Produce[w.source].Replay; r != nil && r.SchemaDependent != "" && !c.isSource(r) {
-				return fmt.Errorf("%w: nothing was sent, because the capture has no schemas of topic %s, and if its IDs mean others in "+
-					"this registry, the originals of %q remain: capture with the --schema-registry of its cluster, "+
-					"or pass --trust-schema-ids if this registry has the same IDs", setup.ErrMismatch, r.Topic, r.SchemaDependent)
+			if err := c.checkSchemaIDs(s.Produce[w.source].Replay); err != nil {
+				return fmt.Errorf("%w: nothing was sent, because %w", setup.ErrMismatch, err)
 			}
 			if byTopic[w.topic] == nil {
 				topics = append(topics, w.topic)
@@ -128,6 +126,19 @@ func (c *Check) Run(p *plan.Plan) error {
 		}
 	}
 	return nil
+}
+
+// checkSchemaIDs refuses a replay, which can be nil, that depends on IDs whose meaning is known only on the captured cluster.
+func (c *Check) checkSchemaIDs(r *plan.Replay) error {
+	switch {
+	case r == nil || c.isSource(r):
+		return nil
+	case r.SchemaDependent != "":
+		return fmt.Errorf("the capture has no schemas of topic %s, and if its IDs mean others in this registry, the originals of %q "+
+			"remain: capture with the --schema-registry of its cluster, or pass --trust-schema-ids if this registry has the same IDs",
+			r.Topic, r.SchemaDependent)
+	}
+	return r.Doubt
 }
 
 // maxMalformed is the fraction of a topic's records that a script may send in another format, to test the consumers.

@@ -25,6 +25,17 @@ type Metadata struct {
 	Schemas  []Schema `json:"schemas,omitempty"`
 	// Unresolved describes a schema ID of the records that Schemas lacks. It is empty if there is none.
 	Unresolved string `json:"unresolved,omitempty"`
+	// Unchecked marks the parts in which 64-bit integers, or data of their size, had too many IDs to look up.
+	Unchecked [Parts]bool `json:"unchecked,omitzero"`
+}
+
+// Resolve returns the schema of a SchemaID, or nil.
+func (m *Metadata) Resolve(p Part, id []byte) *Schema {
+	i := slices.IndexFunc(m.Schemas, func(s Schema) bool { return s.Part == p && bytes.Equal(s.ID, id) })
+	if i < 0 {
+		return nil
+	}
+	return &m.Schemas[i]
 }
 
 // Schema is a schema of a topic's keys or values.
@@ -34,8 +45,10 @@ type Schema struct {
 	ID []byte `json:"id"`
 	// Inline says that some records have the ID in front of their data, and not in a header.
 	Inline bool `json:"inline,omitempty"`
-	// Doubtful says that the data with the ID can as well be binary integers that decode by chance.
+	// Doubtful says that data with the ID can as well be binary integers that decode by chance. Mixed adds that other
+	// data certainly has the schema.
 	Doubtful bool `json:"doubtful,omitempty"`
+	Mixed    bool `json:"mixed,omitempty"`
 	// Subjects holds the schema's version under each of its subjects, if the registry discloses them.
 	Subjects   map[string]int           `json:"subjects,omitempty"`
 	Definition registryclient.Version   `json:"definition"`
@@ -66,12 +79,6 @@ func (s *Schema) Parse() (*schema.Schema, error) {
 func (s *Schema) String() string {
 	frame, _ := schema.ReadFrame(s.ID, nil)
 	return fmt.Sprintf("%s schema %s", s.Part, frame)
-}
-
-// Doubt explains why the schema is Doubtful, and how to settle it.
-func (s *Schema) Doubt(topic string) string {
-	return fmt.Sprintf("some %ss of topic %s can be binary integers, or data with the %s: if they have that schema, register it "+
-		"under the subject %s before the capture", s.Part, topic, s, s.Part.Subject(topic))
 }
 
 // These limits bound the memory of decoded metadata, in which a token of two bytes can become a whole Schema.

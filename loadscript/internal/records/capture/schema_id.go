@@ -66,7 +66,7 @@ func SchemaID(data, header []byte) []byte {
 // or a format with a version byte.
 func LikelySchemaID(data, header []byte) bool {
 	id := SchemaID(data, header)
-	return id != nil && (header != nil || (id[0] == 0 && id[1] == 0 && id[2] < 0x20 && len(data) != 8))
+	return id != nil && (header != nil || (id[0] == 0 && id[1] == 0 && id[2] < 0x20 && len(data) != IntegerSize))
 }
 
 // Translator replaces schema IDs. It is not safe for concurrent use.
@@ -91,7 +91,7 @@ func (t *Translator) Apply(r *Record) {
 		from := SchemaID(*holder, nil)
 		to := t.IDs[p][string(from)]
 		// A topic that has changed its format can hold 64-bit integers that begin like the ID of its schema.
-		isInteger := to != nil && holder == r.Data(p) && len(*holder) == 8 && !t.Decodes(r, p)
+		isInteger := to != nil && holder == r.Data(p) && len(*holder) == IntegerSize && !t.Decodes(r, p)
 		if to != nil && !isInteger {
 			t.buffers[p] = append(append(t.buffers[p][:0], to...), (*holder)[len(from):]...)
 			*holder = t.buffers[p]

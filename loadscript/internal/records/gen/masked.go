@@ -18,18 +18,17 @@ func (s *scope) openCapture(flow *plan.Produce) error {
 	if err != nil {
 		return err
 	}
-	replay, schemas := flow.Replay, source.Selection.Metadata.Schemas
-	masker, err := NewMasker(flow, schemas)
+	replay, metadata := flow.Replay, source.Selection.Metadata
+	masker, err := NewMasker(flow, metadata)
 	if err != nil {
 		return err
 	}
 	masks, audit := flow.Masks(), mask.Audit{Pass: mask.Deliver, Skip: replay.SkipUnmaskable, Index: replay.Originals}
-	captured := resolver(schemas, capture.Translator{})
-	codecs := [capture.Parts]*mask.Codec{mask.NewCodec(capture.Key, captured), mask.NewCodec(capture.Value, captured)}
+	codecs := [capture.Parts]*mask.Codec{mask.NewCodec(capture.Key, metadata.Resolve), mask.NewCodec(capture.Value, metadata.Resolve)}
 	translator := capture.Translator{IDs: replay.SchemaIDs, Decodes: func(r *capture.Record, p capture.Part) bool {
 		return codecs[p].Decode(r) == nil
 	}}
-	s.schemas = resolver(schemas, translator)
+	s.schemas = resolver(metadata.Schemas, translator)
 	s.capture, err = datafile.Captured(source, func(r *capture.Record) (bool, error) {
 		if masks {
 			if keep, err := audit.Apply(masker, r); !keep {
@@ -79,16 +78,15 @@ func MaskRules(flow *plan.Produce) ([]mask.Rule, error) {
 }
 
 // NewMasker returns the masker for the MaskRules of a replay.
-func NewMasker(flow *plan.Produce, schemas []capture.Schema) (*mask.Masker, error) {
+func NewMasker(flow *plan.Produce, metadata capture.Metadata) (*mask.Masker, error) {
 	replay := flow.Replay
 	rules, err := MaskRules(flow)
 	if err != nil {
 		return nil, err
 	}
 	return mask.New(mask.Options{
-		Topic: replay.Topic, Rules: rules, Secret: replay.Secret, Resolve: resolver(schemas, capture.Translator{}),
-		AllowCopies: replay.AllowCopies,
-		DropsKey:    flow.Key.Kind != "captured", DropsHeader: func(name []byte) bool { return !KeepsHeader(flow, name) },
+		Topic: replay.Topic, Rules: rules, Secret: replay.Secret, Metadata: metadata, AllowCopies: replay.AllowCopies,
+		DropsKey: flow.Key.Kind != "captured", DropsHeader: func(name []byte) bool { return !KeepsHeader(flow, name) },
 	}), nil
 }
 

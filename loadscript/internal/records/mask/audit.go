@@ -118,9 +118,6 @@ func (a *Audit) Judge() (f Findings, err error) {
 		if m.skipped > 0 {
 			a.reportOmissions(m, &f, fmt.Sprintf("--skip-unmaskable omits %d of %s; %v", m.skipped, m.records(), m.firstSkip))
 		}
-		if m.overruled != nil {
-			f.Notes = append(f.Notes, "masking assumes integers, although "+m.overruled.Doubt(m.opts.Topic))
-		}
 		if m.unedited > 0 {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("fields leaves %d of %s unchanged, because %v", m.unedited, m.records(), m.whyUnedited))
 		}

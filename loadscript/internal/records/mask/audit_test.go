@@ -348,6 +348,9 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 		"a UUID":               {uuid, binary, "", refused},
 		"a schema and window":  {"4839", id + "\x05\x02x" + binary[8:], "", refused},
 		"an unknown schema":    {"4839", id + "\x09\xce\x4b", "", refused},
+		"Avro in 8 bytes":      {"8193", id + "\x09\x82\x80\x01", "", refused},
+		"after a union index":  {"4839", id + "\x09\x02\xce\x4b", "", refused},
+		"another number":       {"8194", id + "\x09\x82\x80\x01", "", kept},
 		"a name":               {`"Real1"`, binary, "", kept},
 		"a short number":       {"483", binary, "", kept},
 		"an integer":           {"4840", binary[:8], "", kept},
@@ -372,10 +375,18 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 	}
 }
 
-func TestAKeyThatCanBeAnIntegerOrAMessageIsSearchedAsBoth(t *testing.T) {
-	got := judged(masker(t, "value.a"), []string{`{"a":234887169}|` + id + "\x0e\x00\x18\x01"})
-	if !strings.Contains(got, `key has a copy of "value.a"`) || !strings.HasSuffix(got, ": key, key.m, key.n") {
-		t.Errorf("got %s", got)
+func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
+	for record, want := range map[string]string{
+		`{"a":234887169}|` + id + "\x0e\x00\x18\x01":            `key has a copy of "value.a".*: key, key.m, key.n$`,
+		`{"a":4839}|` + id + "\x0e\x00\x18\x01\x20\x81\x80\x01": `^refused: topic t has 1 binary key`,
+	} {
+		o := masker(t, "value.a").opts
+		for i := range o.Metadata.Schemas {
+			o.Metadata.Schemas[i].Doubtful = true
+		}
+		if got := judged(New(o), []string{record}); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%q: got %s", record, got)
+		}
 	}
 }
 

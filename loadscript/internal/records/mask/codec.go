@@ -80,9 +80,9 @@ func (c *Codec) format() schema.Type {
 // another registry. A GUID is derived from its schema.
 func (c *Codec) isPositional() bool { return c.format() != schema.JSON && !c.frame.ByGUID }
 
-// isDoubtfulInteger reports whether the current data can as well be an integer as have its schema.
-func (c *Codec) isDoubtfulInteger(data []byte) bool {
-	return c.schema != nil && c.schema.stored.Doubtful && isBinaryInteger(data)
+// isDoubtful reports whether the current data, which is the record's, can as well be integers as have its schema.
+func (c *Codec) isDoubtful(r *capture.Record) bool {
+	return c.schema != nil && c.schema.stored.Doubtful && capture.CanBeIntegers(*r.Data(c.part), r.SchemaHeader(c.part))
 }
 
 // binary returns the bytes for which a string of the document can stand, or nil if it is only text. Protobuf

@@ -17,21 +17,19 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
 	isDocument := state == edited || c.Decode(r) == nil
 	if m.hides && state == untouched {
-		if err := m.checkUndeclared(p, data); err != nil {
+		if err := m.checkUndeclared(r, p); err != nil {
 			return err
 		}
 	}
-	if !isDocument {
-		if isUndecodable(data) {
+	// Data that may only decode by chance is searched both ways.
+	if !isDocument || (state == untouched && c.isDoubtful(r)) {
+		if isUndecodable(data) || m.canHoldOriginal(p, data) {
 			m.undecodable[p]++
 		}
 		m.left = appendRaw(m.left, data, root)
-		return nil
 	}
-	// A narrow range of integers can pass for data with the schema of another subject, so the search reads both.
-	beginsWithID := c.prefix != nil && c.schema != nil
-	if state == untouched && beginsWithID && isBinaryInteger(data) && c.schema.stored.Subjects[p.Subject(m.opts.Topic)] == 0 {
-		m.left = appendRaw(m.left, data, root)
+	if !isDocument {
+		return nil
 	}
 
 	for _, rule := range m.byPart[p] {

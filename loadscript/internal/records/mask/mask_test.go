@@ -44,21 +44,19 @@ var definitions = map[byte]registryclient.Version{
 		map<fixed32, string> by = 3; optional double d = 4; extensions 9; } extend A { optional string x = 9; }`},
 }
 
-// subjects holds those of the definitions that belong to the topic.
-var subjects = map[byte]map[string]int{15: {"t-key": 1, "t-value": 1}, 16: {"t-key": 2, "t-value": 2}}
-
 func masker(t testing.TB, paths string) *Masker {
 	t.Helper()
 	rules, err := ParseRules(strings.Fields(paths))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Options{Topic: "t", Rules: rules, Secret: secret, Resolve: func(_ capture.Part, id []byte) *capture.Schema {
-		if d, ok := definitions[id[4]]; ok {
-			return &capture.Schema{Definition: d, Subjects: subjects[id[4]]}
+	o := Options{Topic: "t", Rules: rules, Secret: secret}
+	for n, d := range definitions {
+		for p := range capture.Parts {
+			o.Metadata.Schemas = append(o.Metadata.Schemas, capture.Schema{Part: p, ID: append([]byte(id), n), Definition: d})
 		}
-		return nil
-	}})
+	}
+	return New(o)
 }
 
 // In maskCases, $ stands for the address or its pseudonym. want is the key, value and header, or else refusal is set.

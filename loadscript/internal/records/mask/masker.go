@@ -13,10 +13,11 @@ import (
 
 // Options configures a Masker.
 type Options struct {
-	Topic   string
-	Rules   []Rule
-	Secret  []byte
-	Resolve Resolver
+	Topic  string
+	Rules  []Rule
+	Secret []byte
+	// Metadata has the topic's schemas.
+	Metadata capture.Metadata
 	// AllowCopies names the rules whose originals may remain anywhere, and the paths at which any original may remain.
 	AllowCopies []string
 	// DropsKey and DropsHeader say what the caller does not pass on, so that an original may remain there. DropsHeader can
@@ -64,8 +65,6 @@ type Masker struct {
 	positional [capture.Parts]kinds
 	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
 	undecodable [capture.Parts]int
-	// overruled is a doubtful schema whose data was masked as integers, or nil.
-	overruled *capture.Schema
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -102,7 +101,7 @@ func (t *tally) add(record int64, condition bool) bool {
 func New(o Options) *Masker {
 	m := &Masker{opts: o, pseudonyms: NewPseudonyms(o.Secret), rules: make([]activeRule, len(o.Rules))}
 	for p := range capture.Parts {
-		m.codecs[p], m.buffers[p] = NewCodec(p, o.Resolve), []byte{}
+		m.codecs[p], m.buffers[p] = NewCodec(p, o.Metadata.Resolve), []byte{}
 		m.newPlace(nil, p.String())
 	}
 	m.newPlace(nil, "header")
@@ -122,6 +121,18 @@ func New(o Options) *Masker {
 	}
 	m.byPart[capture.Value] = append(m.byPart[capture.Value], deferred...)
 	return m
+}
+
+// CheckDoubts fails if a rule replaces a whole key or value whose format is in doubt, because the replacement must have the
+// same format.
+func (m *Masker) CheckDoubts() error {
+	for p := range capture.Parts {
+		doubt := m.opts.Metadata.Doubt(m.opts.Topic, p)
+		if doubt != nil && slices.ContainsFunc(m.byPart[p], (*activeRule).replacesWhole) {
+			return doubt
+		}
+	}
+	return nil
 }
 
 // apply masks a record, which is then valid until the next call. After an error or a copy, the record has no content.
@@ -198,11 +209,6 @@ func (m *Masker) maskPart(r *capture.Record, p capture.Part) (state partState, e
 	}
 	if err := c.Decode(r); err != nil {
 		return m.maskUndecodable(r, p, err)
-	}
-	// Integers that decode by chance must get the same pseudonyms as the others.
-	if c.isDoubtfulInteger(*data) && slices.ContainsFunc(rules, (*activeRule).replacesWhole) {
-		m.overruled = c.schema.stored
-		return m.maskUndecodable(r, p, nil)
 	}
 	for i, rule := range rules {
 		if rule.Deferred && !m.remembers {
@@ -336,7 +342,7 @@ func (k *rawKind) classify(data []byte) (integer, consistent bool) {
 }
 
 // SchemaDependent returns a rule whose data could remain if the records were written with their fields in another order
-// than the Resolver's schemas have, or "" if there is none. It covers the records that an Audit has surveyed.
+// than the schemas have, or "" if there is none. It covers the records that an Audit has surveyed.
 func (m *Masker) SchemaDependent() string {
 	for p, rules := range m.byPart {
 		for _, rule := range rules {

@@ -2,8 +2,10 @@ package mask
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"regexp"
+	"strconv"
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/internal/text"
@@ -22,13 +24,13 @@ const (
 )
 
 // checkUndeclared checks a key or value without a mask that the codec has tried to decode.
-func (m *Masker) checkUndeclared(p capture.Part, data []byte) error {
+func (m *Masker) checkUndeclared(r *capture.Record, p capture.Part) error {
 	c, found := m.codecs[p], ""
 	if c.format() == schema.Protobuf {
 		found = c.schema.Undeclared(c.frame)
 	}
 	// As a message, an integer has only one byte after the ID, the message index and a tag. That is too short to be a copy.
-	if found == "" || c.isDoubtfulInteger(data) {
+	if found == "" || (c.isDoubtful(r) && isBinaryInteger(*r.Data(p))) {
 		return nil
 	}
 	_, at := m.child(nil, m.places[p], []byte(undeclared))
@@ -43,6 +45,26 @@ func (m *Masker) checkUndeclared(p capture.Part, data []byte) error {
 // isUndecodable reports whether data that is no document is neither text nor an integer, and long enough for a copy.
 func isUndecodable(data []byte) bool {
 	return len(data) >= minWholeCopy && !isBinaryInteger(data) && (!utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0)
+}
+
+// canHoldOriginal reports whether data that is searched as an integer can instead be a schema ID that nobody has looked up,
+// followed by Avro with an original. Those three bytes have room only for numbers.
+func (m *Masker) canHoldOriginal(p capture.Part, data []byte) bool {
+	id, metadata := capture.SchemaID(data, nil), &m.opts.Metadata
+	lookedUp := metadata.Registry && metadata.Unresolved == "" && !metadata.Unchecked[p]
+	if lookedUp || len(data) != capture.IntegerSize || !capture.LikelySchemaID(id, nil) {
+		return false
+	}
+	for body := data[len(id):]; ; {
+		number, size := binary.Varint(body)
+		if size <= 0 {
+			return false
+		}
+		if m.isOriginal(strconv.AppendInt(nil, number, 10)) {
+			return true
+		}
+		body = body[size:]
+	}
 }
 
 var integerOrUUID = regexp.MustCompile(`^(-?\d+|` + uuidPattern + `)$`)

@@ -39,7 +39,9 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	outcomes                 outcomes
+	// hasIntegers says that some data of an integer's size begins with the magic byte, and has no schema that decodes it.
+	// unchecked says that the small ID of such data was not looked up.
+	hasIntegers, unchecked bool
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
 	latest []byte
 }
@@ -49,9 +51,12 @@ type idClass struct{ small, integer bool }
 
 type catalogEntry struct {
 	capture.Schema
-	evidence
 	parsed           *schema.Schema
 	samples, decoded int
+	// own says that the schema has the subject of the topic's part, and proven that it decodes data that cannot be integers.
+	own, proven bool
+	// fitsIntegers says that the schema decodes data that can be several integers, and fitsInteger data that can be one.
+	fitsIntegers, fitsInteger bool
 }
 
 // Catalog returns an empty catalog.
@@ -66,19 +71,9 @@ func (r *Registry) Catalog(topic string) *Catalog {
 // Err returns the first failure of the registry, after which the catalog is incomplete.
 func (c *Catalog) Err() error { return c.err }
 
-// Resolve returns the schema of a capture.SchemaID of the added records, or nil.
-func (c *Catalog) Resolve(p capture.Part, id []byte) *capture.Schema {
-	e := c.parts[p].entries[string(id)]
-	if e == nil {
-		return nil
-	}
-	e.Doubtful = !c.parts[p].outcomes.confirm(e)
-	return &e.Schema
-}
-
 func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte) *catalogEntry {
 	part, id := &c.parts[p], capture.SchemaID(data, header)
-	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == integerSize}
+	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == capture.IntegerSize}
 	e, known := part.entries[string(id)]
 	if known || id == nil || c.err != nil {
 		return e
@@ -87,6 +82,7 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 	if part.missing[class] >= maxFailedLookups {
 		latest := c.latestID(ctx, p)
 		if !bytes.Equal(id, latest) {
+			part.unchecked = part.unchecked || (class.small && class.integer && header == nil)
 			return nil
 		}
 	}
@@ -106,7 +102,9 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 		e, c.err = nil, fmt.Errorf("the schemas of topic %s exceed %dMiB", c.topic, maxCatalogText>>20)
 	default:
 		c.text += e.parsed.Size()
-		e.certain = e.hasSubject(func(name string) bool { return name == p.Subject(c.topic) })
+		for subject := range e.Subjects {
+			e.own = e.own || unqualified(subject) == p.Subject(c.topic)
+		}
 	}
 	part.entries[string(id)] = e
 	return e
@@ -175,28 +173,56 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 		}
 		part.records++
 		e := c.entry(ctx, p, data, header)
-		part.outcomes.add(e, data, header)
 		if capture.LikelySchemaID(data, header) {
 			part.likely++
 			if e == nil {
 				part.unknown++
 			}
 		}
-		if e == nil {
-			continue
-		}
-		e.Inline = e.Inline || header == nil
-		if e.samples < catalogSamples {
-			e.samples++
-			frame, _ := schema.ReadFrame(data, header) // The data has an ID.
-			if _, err := e.parsed.Decode(nil, frame); err == nil {
-				e.decoded++
-			}
+
+		// Any one integer can decode by chance, so a sample of them proves nothing.
+		canBeInteger := header == nil && len(data) == capture.IntegerSize
+		switch {
+		case canBeInteger && (e == nil || !e.decodes(data, nil)):
+			part.hasIntegers = part.hasIntegers || data[0] == 0
+		case e != nil:
+			e.fitsInteger = e.fitsInteger || canBeInteger
+			e.add(data, header)
 		}
 	}
 }
 
-// Describe sets the schemas of the metadata, and what is unresolved.
+func (e *catalogEntry) decodes(data, header []byte) bool {
+	frame, _ := schema.ReadFrame(data, header) // The data has an ID.
+	_, err := e.parsed.Decode(nil, frame)
+	return err == nil
+}
+
+// add notes data with the entry's ID. After the samples, it decodes only data of a kind of which none has decoded.
+func (e *catalogEntry) add(data, header []byte) {
+	e.Inline = e.Inline || header == nil
+	fits := &e.proven
+	if capture.CanBeIntegers(data, header) {
+		fits = &e.fitsIntegers
+	}
+	isSample := e.samples < catalogSamples
+	decodes := (isSample || !*fits) && e.decodes(data, header)
+	*fits = *fits || decodes
+	if isSample {
+		e.samples++
+		if decodes {
+			e.decoded++
+		}
+	}
+}
+
+// isDoubtful reports whether integers can explain data that the schema decodes. That is so if nothing else shows that the
+// part has the schema, or if the part has integers too.
+func (e *catalogEntry) isDoubtful(part *catalogPart) bool {
+	return (e.fitsIntegers && !e.own && !e.proven) || (e.fitsInteger && part.hasIntegers)
+}
+
+// Describe sets the schemas of the metadata, and what is unresolved or in doubt.
 func (c *Catalog) Describe(m *capture.Metadata) {
 	for p := range capture.Parts {
 		part, hasSchemas, problem := &c.parts[p], false, ""
@@ -205,14 +231,17 @@ func (c *Catalog) Describe(m *capture.Metadata) {
 		}
 		for _, id := range slices.Sorted(maps.Keys(part.entries)) {
 			e := part.entries[id]
-			if e == nil {
+			if e == nil || e.samples == 0 {
 				continue
 			}
-			e.Doubtful = !part.outcomes.confirm(e)
-			hasSchemas = hasSchemas || (!e.Doubtful && e.decoded > 0)
-			if 2*e.decoded >= e.samples {
+			e.Doubtful = e.isDoubtful(part)
+			e.Mixed = e.Doubtful && e.proven
+			hasSchemas = hasSchemas || e.proven || (e.fitsIntegers && !e.Doubtful)
+			decodesMost := 2*e.decoded >= e.samples
+			if decodesMost || e.Doubtful {
 				m.Schemas = append(m.Schemas, e.Schema)
-			} else {
+			}
+			if !decodesMost {
 				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
 			}
 		}
@@ -220,5 +249,6 @@ func (c *Catalog) Describe(m *capture.Metadata) {
 		if problem != "" && (hasSchemas || 100*part.likely > part.records) {
 			m.Unresolved = problem
 		}
+		m.Unchecked[p] = part.unchecked
 	}
 }

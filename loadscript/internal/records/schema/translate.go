@@ -19,31 +19,31 @@ import (
 var errNotRegistered = errors.New("register it there, or pass --register-schemas")
 
 // Translate finds the captured schemas of a replay in this registry, and gives the flow their IDs. It changes the
-// registry only if register is set. A doubtful schema that it cannot confirm is an error, unless keepDoubtful is set.
-func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, schemas []capture.Schema, register, keepDoubtful bool) error {
+// registry only if register is set. A doubtful schema is an error, unless this registry has it under the same ID.
+func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, m *capture.Metadata, register bool) error {
 	defer r.client.Close()
 	replay := flow.Replay
+	var schemas []capture.Schema
+	for _, s := range m.Schemas {
+		switch {
+		case s.Part == capture.Key && flow.Key.Kind != "captured":
+		case !s.Doubtful:
+			schemas = append(schemas, s)
+		case !r.hasUnderSameID(ctx, &s, flow.Topic.Name):
+			return m.Doubt(replay.Topic, s.Part)
+		}
+	}
+
 	replay.SchemaIDs = [capture.Parts]map[string][]byte{{}, {}}
 	// Versions are registered in their original order, which has passed the compatibility checks.
 	version := func(s capture.Schema) int { return s.Subjects[sourceSubject(&s, replay.Topic)] }
-	for _, s := range slices.SortedStableFunc(slices.Values(schemas), func(a, b capture.Schema) int { return version(a) - version(b) }) {
-		if s.Part == capture.Key && flow.Key.Kind != "captured" {
+	slices.SortStableFunc(schemas, func(a, b capture.Schema) int { return version(a) - version(b) })
+	for _, s := range schemas {
+		id, err := r.translate(ctx, &s, targetSubjects(&s, flow), register)
+		if errors.Is(err, errNotRegistered) && r.hasUnderSameID(ctx, &s, flow.Topic.Name) {
 			continue
 		}
-		subjects := targetSubjects(&s, flow)
-		if s.Doubtful {
-			subjects = confirmingSubjects(s.Part, flow)
-		}
-		id, err := r.translate(ctx, &s, subjects, register && !s.Doubtful)
-		missing := errors.Is(err, errNotRegistered)
-		keepsID := missing && ((s.Doubtful && keepDoubtful) || r.hasUnderSameID(ctx, &s, flow.Topic.Name))
-		switch {
-		case keepsID:
-			continue
-		case missing && s.Doubtful:
-			return fmt.Errorf("%s, or under %s in this registry; otherwise pass --skip-topic-check to send them unchanged",
-				s.Doubt(replay.Topic), subjects[0])
-		case err != nil:
+		if err != nil {
 			return fmt.Errorf("%s of the captured topic %s: %w", &s, replay.Topic, err)
 		}
 		if !bytes.Equal(id, s.ID) {
@@ -89,15 +89,6 @@ func targetSubjects(s *capture.Schema, flow *plan.Produce) []string {
 		first = cmp.Or(flow.Replay.Subject, first)
 	}
 	return slices.Compact([]string{first, s.Part.Subject(flow.Topic.Name), source})
-}
-
-// confirmingSubjects returns the subjects that show that the destination's records have a schema. The declared one is first.
-func confirmingSubjects(p capture.Part, flow *plan.Produce) []string {
-	own := p.Subject(flow.Topic.Name)
-	if p == capture.Value && flow.Replay.Subject != "" {
-		return []string{flow.Replay.Subject, own}
-	}
-	return []string{own}
 }
 
 // Foreign reports whether a schema, which was found by its ID alone, is registered only for other topics than a replay's.
