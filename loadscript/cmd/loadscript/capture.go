@@ -156,8 +156,8 @@ func (f *captureFlags) options(args []string, now time.Time) (o recorder.Options
 	if err := masking.readSecret(); err != nil {
 		return o, err
 	}
-	if o.Formats, err = masking.formats(); err != nil {
-		return o, err
+	if o.Declared, err = capture.ParseDeclarations(masking.readAs, o.Topics); err != nil {
+		return o, usagef("%v", err)
 	}
 	o.Secret, o.SkipUnmaskable, o.AllowCopies = masking.secret, masking.skip, masking.allowCopies
 	if o.Registry, err = f.cluster.registry(o.Client.Brokers); err != nil {

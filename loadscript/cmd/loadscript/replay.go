@@ -36,15 +36,7 @@ func (f *maskFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.allowCopies, "allow-copies", nil,
 		"accept masked values at this unmasked `path`, or anywhere if it is the masked path; can be repeated")
 	flags.StringArrayVar(&f.readAs, "read-as", nil,
-		"`format` of data that may have schema IDs: key=binary or orders:value=schema")
-}
-
-func (f *maskFlags) formats() (capture.Formats, error) {
-	formats, err := capture.ParseFormats(f.readAs)
-	if err != nil {
-		return nil, usagef("--read-as: %v", err)
-	}
-	return formats, nil
+		"`format` of doubtful data: TOPIC:key=binary for integers, or TOPIC:key=schema")
 }
 
 // readSecret reads the file once, because it may be a pipe.
@@ -72,7 +64,7 @@ func (f *maskFlags) readSecret() error {
 type replayCheck struct {
 	flags    *maskFlags
 	trustIDs bool
-	formats  capture.Formats
+	declared []capture.Declaration
 	registry *schema.Registry
 	progress io.Writer
 	notes    []plan.Problem
@@ -81,12 +73,13 @@ type replayCheck struct {
 }
 
 func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
-	c.formats, err = c.flags.formats()
-	if err = cmp.Or(err, c.flags.readSecret()); err != nil {
+	if c.declared, err = capture.ParseDeclarations(c.flags.readAs, replayedTopics(p)); err != nil {
+		return usagef("%v", err)
+	}
+	if err := c.flags.readSecret(); err != nil {
 		return err
 	}
 	replaces := false
-	var first *plan.Produce
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
 		// calls holds the flows of each replay(…), which are adjacent.
@@ -100,7 +93,6 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
 				calls = append(calls, nil)
 			}
 			calls[len(calls)-1] = append(calls[len(calls)-1], flow)
-			first = cmp.Or(first, flow)
 			replaces = replaces || flow.Masks() || flow.Key.Value != nil
 		}
 		for _, flows := range calls {
@@ -117,13 +109,18 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
 	if err := mask.CheckAllowCopies(c.flags.allowCopies, c.surveys...); err != nil {
 		return usagef("%v", err)
 	}
-	if first == nil && len(c.formats) > 0 {
-		return usagef("--read-as applies only to replay(…), which the script lacks")
-	}
-	for _, note := range c.formats.Unused() {
-		c.note(first, note)
-	}
 	return nil
+}
+
+func replayedTopics(p *plan.Plan) (topics []string) {
+	for _, s := range p.Scenarios {
+		for _, flow := range s.Produce {
+			if flow.Replay != nil {
+				topics = append(topics, flow.Replay.Topic)
+			}
+		}
+	}
+	return topics
 }
 
 // check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
@@ -208,11 +205,22 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	if err != nil {
 		return source, err
 	}
-	m := &source.Selection.Metadata
-	if m.Registry {
-		c.formats.Settle(flow.Replay.Topic, m)
-		flow.Replay.HasSchemas = len(m.Schemas) > 0
-	} else if c.registry != nil {
+	m, replay := &source.Selection.Metadata, flow.Replay
+	if err := m.Declare(replay.Topic, c.declared); err != nil {
+		return source, err
+	}
+	replay.HasSchemas = len(m.Schemas) > 0
+	for _, p := range schema.ReplayedParts(flow) {
+		doubt := m.Doubt(replay.Topic, p)
+		if doubt != nil {
+			c.notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: "for a replay to another registry, " + doubt.Error()})
+		}
+		if m.Parts[p].Unchecked {
+			replay.Doubt = doubt
+		}
+	}
+
+	if !m.Registry && c.registry != nil {
 		err = c.assumeSchemas(ctx, flow, source)
 	}
 	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
@@ -244,7 +252,8 @@ func (c *replayCheck) each(ctx context.Context, flow *plan.Produce, source dataf
 
 // assumeSchemas gives a capture without schemas those that its IDs have in the run's registry, as far as they fit.
 func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, source datafile.Source) error {
-	catalog, m := c.registry.Catalog(flow.Replay.Topic), &source.Selection.Metadata
+	m := &source.Selection.Metadata
+	catalog := c.registry.Catalog(flow.Replay.Topic, *m)
 	err := c.each(ctx, flow, source, func(r *capture.Record) error {
 		if flow.Key.Kind != "captured" {
 			r.Key = nil
@@ -255,15 +264,14 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 		}
 		return nil
 	})
-	catalog.Describe(m)
-	// The replay keeps the IDs in any case, so neither unchecked ones nor other topics' doubtful schemas are a reason to stop.
-	m.Unchecked = [capture.Parts]bool{}
-	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool { return s.Doubtful && !s.Mixed && schema.Foreign(&s, flow) })
-	c.formats.Settle(flow.Replay.Topic, m)
+	*m = catalog.Metadata()
+
+	// The replay keeps the IDs in any case, so integers that begin like those of other topics are no reason to stop.
+	m.Parts[capture.Key].Unchecked, m.Parts[capture.Value].Unchecked = false, false
 	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool {
-		foreign := schema.Foreign(&s, flow)
-		if foreign {
-			m.Unresolved = fmt.Sprintf("the registry's %s belongs to another topic", &s)
+		foreign, byChance := schema.Foreign(&s, flow), s.Unproven && catalog.HasIntegers(s.Part)
+		if foreign && !byChance {
+			m.Parts[s.Part].Unresolved = fmt.Sprintf("the registry's %s belongs to another topic", &s)
 		}
 		return foreign
 	})
@@ -332,17 +340,15 @@ func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
 		return err
 	}
 	m := &source.Selection.Metadata
-	for p := range capture.Parts {
-		if m.Unchecked[p] && (p == capture.Value || flow.Key.Kind == "captured") {
-			flow.Replay.Doubt = m.Doubt(flow.Replay.Topic, p)
+	for _, p := range schema.ReplayedParts(flow) {
+		if unresolved := m.Parts[p].Unresolved; unresolved != "" && !o.SkipTopicCheck {
+			return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry that has them; pass %s if the %ss "+
+				"consist of integers; or pass --skip-topic-check to send unknown IDs unchanged", flow.Value.Path, flow.Replay.Topic, unresolved,
+				capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag(), p)
 		}
 	}
-	switch {
-	case m.Unresolved != "" && !o.SkipTopicCheck:
-		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry of its cluster, "+
-			"or, if that data only begins like a schema ID, pass --skip-topic-check to send it unchanged", flow.Value.Path, flow.Replay.Topic, m.Unresolved)
-	case m.Registry || o.RegisterSchemas:
-		return o.Registry.Translate(ctx, flow, m, o.RegisterSchemas)
+	if !m.Registry && !o.RegisterSchemas {
+		return nil
 	}
-	return nil
+	return o.Registry.Translate(ctx, flow, m, o.RegisterSchemas)
 }

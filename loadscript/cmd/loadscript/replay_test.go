@@ -126,7 +126,7 @@ func TestMaskedTrafficReachesAnotherRegistry(t *testing.T) {
 	const plain = `replay("c", speed = "max")`
 
 	production.expect(d.capture(), plan.ExitPass, "only if you capture with --schema-registry")
-	staging.expect(d.run(plain)+target, plan.ExitConfig, "belongs to another topic.*--skip-topic-check")
+	staging.expect(d.run(plain)+target, plan.ExitConfig, "key schema 1 does not decode.*--skip-topic-check")
 	production.expect(d.run(`replay("c", to = "u", key = gen.uuid(), fields = {"email": gen.email()})`)+source, plan.ExitPass, "taken to be")
 
 	production.expect(d.capture()+source, plan.ExitPass, "3 schemas")
@@ -403,7 +403,7 @@ func TestEveryFlowIsCheckedAgainstItsTopic(t *testing.T) {
 	empty.expect(d.run(`replay("c", to = "t")`), plan.ExitConfig, "12 partitions")
 }
 
-const doubt = "some keys of topic t can be binary integers, or data with .*--read-as t:key=binary.*--read-as t:key=schema"
+const doubt = "some keys of topic t can be integers, or have .*--read-as t:key=binary.*--read-as t:key=schema"
 
 func keyed(keys ...string) (records []*kgo.Record) {
 	for _, key := range keys {
@@ -415,7 +415,7 @@ func keyed(keys ...string) (records []*kgo.Record) {
 // wideIntegers returns 64-bit integers that begin like more missing schema IDs than a capture looks up.
 func wideIntegers(second byte) (keys []string) {
 	for i := range byte(20) {
-		keys = append(keys, string([]byte{0, second, 0, 1, i, 0, 0, 0}))
+		keys = append(keys, string([]byte{0, second, 0, 1, i, 0, 0, 0x80}))
 	}
 	return keys
 }
@@ -480,8 +480,8 @@ func TestDoubtfulKeysAreSearchedByTheirSchema(t *testing.T) {
 	c, d := newTopicCluster(t, framed(), framed()), replayDir{t, t.TempDir()}
 	registry := listRegistry(t, registered{Subject: "u-key", Schema: `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`})
 	c.expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "key.id of topic t repeats")
-	c.expect(d.capture()+registry+" --mask value.id --mask key.id", plan.ExitPass, "unmasked in topic t: nothing")
-	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, "2 binary keys that masking cannot decode")
+	c.expect(d.capture()+registry+" --mask value.id --mask key.id", plan.ExitConfig, doubt)
+	c.expect(d.capture()+registry+" --mask value.id --mask key.id --read-as t:key=schema", plan.ExitPass, "unmasked in topic t: nothing")
 
 	// Integers do not hide a copy, whether they use up the lookups or have the same ID.
 	after := func(integers ...string) topicCluster {
@@ -491,8 +491,8 @@ func TestDoubtfulKeysAreSearchedByTheirSchema(t *testing.T) {
 		}
 		return newTopicCluster(t, append(records, framed())...)
 	}
-	after(wideIntegers(0)...).expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "1 binary key that masking cannot decode")
-	mixed := after(slices.Repeat([]string{key[:5] + "\x00\x00\x07"}, 3)...)
+	after(wideIntegers(0)...).expect(d.capture()+registry+" --mask value.id", plan.ExitPass, "omits 1 of 21 records.*key has a copy")
+	mixed := after(slices.Repeat([]string{key[:5] + "\x00\x00\x87"}, 3)...)
 	mixed.expect(d.capture()+registry+" --mask value.id", plan.ExitPass, "omits 1 of 4 records.*key.id has a copy")
 	mixed.expect(d.capture()+registry, plan.ExitPass, doubt)
 	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max", mask = ["value.id"])`)+registry, plan.ExitPass, "key.id has a copy")
@@ -501,7 +501,8 @@ func TestDoubtfulKeysAreSearchedByTheirSchema(t *testing.T) {
 func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	t.Parallel()
 	const id1 = "\x00\x00\x00\x00\x01"
-	const small, large, twelve, integer = id1 + "\x02", id1 + "\x82\x80\x01", id1 + "\x82\x80\x80\x80\x80\x80\x01", id1 + "\x00\x00\x07"
+	const small, large, twelve, integer = id1 + "\x02", id1 + "\x82\x80\x01", id1 + "\x82\x80\x80\x80\x80\x80\x01", id1 + "\x00\x00\x87"
+	const window = "\x00\x00\x01\x8b\xcf\xe5\x68\x00"
 	for name, c := range map[string]struct {
 		subject          string
 		integers, framed []string
@@ -510,13 +511,15 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}{
 		"8 bytes in their own topic":    {"t-key", nil, []string{large}, ""},
 		"8 bytes in a mirrored topic":   {"origin-key", nil, []string{large}, "schema"},
-		"12 bytes in a mirrored topic":  {"origin-key", nil, []string{twelve}, "schema"},
+		"12 bytes in a mirrored topic":  {"origin-key", nil, []string{twelve}, ""},
 		"several sizes":                 {"origin-key", nil, append(slices.Repeat([]string{large}, 120), small), ""},
 		"an integer with the ID":        {"t-key", []string{integer}, []string{large, large}, "schema"},
 		"after many with the ID":        {"Key", slices.Repeat([]string{integer}, 120), []string{small}, ""},
 		"8 bytes after many of them":    {"Key", slices.Repeat([]string{integer}, 120), []string{large}, "schema"},
 		"after many unknown IDs":        {"Key", wideIntegers(0), []string{small}, "binary"},
 		"8 bytes after huge integers":   {"t-key", wideIntegers(1), []string{large}, "schema"},
+		"beside a windowed key":         {"t-key", []string{integer + window}, []string{small, small}, ""},
+		"beside integers that decode":   {"t-key", []string{large, integer}, []string{small}, "binary"},
 		"beside integers without an ID": {"Key", []string{id1[:4] + "\x00\x00\x00\x07"}, []string{small}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -532,7 +535,7 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 			replay := d.run(`replay("c", speed = "max")`) + listRegistry(t, avroRecord("other", "O")) + " --register-schemas"
 			if c.answer != "" {
 				staging.expect(replay, plan.ExitConfig, doubt)
-				replay += " --read-as key=" + c.answer
+				replay += " --read-as t:key=" + c.answer
 			}
 			staging.expect(replay, plan.ExitPass, "")
 			if got := staging.records(); !slices.EqualFunc(got, want, func(r *kgo.Record, key string) bool { return string(r.Key) == key }) {
@@ -542,25 +545,67 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
-func TestAFormatThatCannotApplyIsRefusedOrReported(t *testing.T) {
+func TestADeclaredFormatIsHonouredOrRefused(t *testing.T) {
 	t.Parallel()
-	const id1, replay = "\x00\x00\x00\x00\x01", `replay("c", to = "u", speed = "max")`
+	const key, replay = "\x00\x00\x00\x00\x01\x82\x80\x01", `replay("c", speed = "max")`
+	source, target := listRegistry(t, registered{Subject: "t-key", Schema: `"long"`}), listRegistry(t, avroRecord("other", "O"))+" --register-schemas"
+	c, staging, d := newTopicCluster(t, keyed(key)...), stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+source+" --read-as key=binary", plan.ExitConfig, "write TOPIC:key=binary")
+	c.expect(d.capture()+source+" --read-as t:key=binary --read-as t:key=schema", plan.ExitConfig, "pass only one")
+	c.expect(d.capture()+source+" --read-as u:key=binary", plan.ExitConfig, "no topic of that name")
+
+	// The declaration overrules even the topic's own subject.
+	c.expect(d.capture()+source, plan.ExitPass, "1 schema")
+	staging.expect(d.run(replay)+target+" --read-as t:key=binary", plan.ExitPass, "")
+	c.expect(d.capture()+source+" --read-as t:key=binary", plan.ExitPass, "")
+	staging.expect(d.run(replay)+target, plan.ExitPass, "")
+	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitScript, "was made with --read-as t:key=binary")
+	if got := staging.records(); len(got) != 2 || string(got[0].Key) != key || string(got[1].Key) != key {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestIDsThatWereNotLookedUpStayOnTheirCluster(t *testing.T) {
+	t.Parallel()
+	const replay = `replay("c", to = "u", speed = "max")`
 	source, target := listRegistry(t, registered{Subject: "Key", Schema: `"long"`}), listRegistry(t)+" --register-schemas"
+	c := newTopicCluster(t, keyed(append(wideIntegers(0), "\x00\x00\x00\x00\x01\x82\x80\x01")...)...)
 	staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+source, plan.ExitPass, doubt)
+	c.expect(d.run(replay)+source, plan.ExitPass, "")
+	staging.expect(d.run(replay), plan.ExitConfig, "nothing was sent, because "+doubt)
+	staging.expect(d.run(replay)+target, plan.ExitConfig, "nothing was sent, because "+doubt)
+	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitConfig, "the others were not looked up")
+}
 
-	mixed := newTopicCluster(t, keyed(id1+"\x02", id1+"\x82\x80\x01", id1+"\x00\x00\x07")...)
-	mixed.expect(d.capture()+source+" --read-as key=long", plan.ExitConfig, "not a format such as key=binary")
-	mixed.expect(d.capture()+source+" --read-as key=binary --read-as key=schema", plan.ExitConfig, "pass only one")
-	mixed.expect(d.capture()+source+" --read-as u:key=binary", plan.ExitPass, "u:key=binary has no effect")
-	staging.expect(d.run(replay)+target+" --read-as key=schema --read-as t:key=binary", plan.ExitConfig, "its integers cannot be told from")
-	staging.expect(d.run(`produce("t"), rate = 1, duration = "1s"`)+" --read-as key=binary", plan.ExitConfig, "only to replay")
+func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfSomeMustBe(t *testing.T) {
+	t.Parallel()
+	const encoded, integer, small = "\x00\x00\x00\x00\x02\x82\x80\x01", "\x00\x00\x00\x00\x02\x82\x80\x81", "\x00\x00\x00\x00\x00\x00\x00"
+	const replay = `replay("c", speed = "max")`
+	lacking := listRegistry(t, avroRecord("other", "O"))
+	foreign := listRegistry(t, avroRecord("other", "O"), registered{Subject: "u-key", Schema: `"long"`})
+	d := replayDir{t, t.TempDir()}
 
-	// The IDs that nobody has looked up keep their meaning on the captured cluster.
-	wide := newTopicCluster(t, keyed(append(wideIntegers(0), id1+"\x82\x80\x01")...)...)
-	wide.expect(d.capture()+source, plan.ExitPass, "too many to look up")
-	wide.expect(d.run(replay)+source+" --read-as value=schema", plan.ExitPass, "value=schema has no effect")
-	staging.expect(d.run(replay)+target, plan.ExitConfig, doubt)
-	staging.expect(d.run(replay)+target+" --read-as key=schema", plan.ExitConfig, "too many schema IDs that the registry lacks")
+	c := newTopicCluster(t, keyed(encoded, encoded)...)
+	c.expect(d.capture()+" --mask key", plan.ExitConfig, doubt)
+	c.expect(d.capture()+" --mask key --read-as t:key=schema", plan.ExitConfig, "the schema of the key is unknown")
+	c.expect(d.capture()+" --mask key --read-as t:key=binary", plan.ExitPass, "")
+	c.expect(d.capture(), plan.ExitPass, "")
+	stagingCluster(t, 1).expect(d.run(replay)+lacking, plan.ExitConfig, "no schema of the registry decodes 2 of 2 keys.*t:key=binary")
+	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitConfig, "belongs to another topic")
+
+	c = newTopicCluster(t, keyed(encoded, integer)...)
+	c.expect(d.capture()+" --mask key", plan.ExitPass, "")
+	c.expect(d.capture(), plan.ExitPass, "")
+	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitPass, "")
+
+	// The pseudonyms of small integers begin like many IDs.
+	var keys []string
+	for i := range byte(100) {
+		keys = append(keys, small+string([]byte{i}))
+	}
+	newTopicCluster(t, keyed(keys...)...).expect(d.capture()+foreign+" --mask key", plan.ExitPass, "")
+	stagingCluster(t, 1).expect(d.run(replay)+lacking, plan.ExitPass, "")
 }
 
 func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
@@ -577,6 +622,8 @@ func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
 	c.expect(d.capture()+registry+" --mask value.id --allow-copies t:key.(undecodable)", plan.ExitPass, "unmasked in topic t: key, value.name")
 	c.expect(d.capture()+registry+" --mask value.name", plan.ExitPass, "unmasked in topic t: key, value.id")
 	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, refusal)
+	c.expect(d.capture()+registry+" --mask key", plan.ExitConfig, "--read-as t:key=binary")
+	c.expect(d.capture()+registry+" --mask key --mask value.id --read-as t:key=binary", plan.ExitPass, "unmasked in topic t: value.name")
 
 	// The other keys do not excuse a message that has room for a copy.
 	mixed := newTopicCluster(t, append(records(), kgo.KeyStringRecord(id1+"\x2a\x08Adaline0", value))...)

@@ -35,6 +35,8 @@ type content struct {
 
 type topicContent struct {
 	masker *mask.Masker
+	// declared has only the formats.
+	declared capture.Metadata
 	// catalog is nil without a registry.
 	catalog *schema.Catalog
 	byCodec [len(codecs)]int64
@@ -46,29 +48,29 @@ type topicContent struct {
 func newContent(opts Options) *content {
 	c := &content{topics: map[string]*topicContent{}}
 	for _, name := range opts.Topics {
-		c.topics[name] = &topicContent{masker: mask.New(mask.Options{Topic: name})}
+		t := &topicContent{masker: mask.New(mask.Options{Topic: name}), declared: capture.Metadata{Registry: opts.Registry != nil}}
+		_ = t.declared.Declare(name, opts.Declared) // Empty metadata contradicts nothing.
 		if opts.Registry != nil {
-			c.topics[name].catalog = opts.Registry.Catalog(name)
+			t.catalog = opts.Registry.Catalog(name, t.declared)
 		}
+		c.topics[name] = t
 	}
 	return c
 }
 
-// describe returns the schemas of a topic after a pass.
-func (c *content) describe(opts Options, topic string) (m capture.Metadata) {
-	if catalog := c.topics[topic].catalog; catalog != nil {
-		m.Registry = true
-		catalog.Describe(&m)
-		opts.Formats.Settle(topic, &m)
+// metadata returns the formats and the schemas of the topic after a pass.
+func (t *topicContent) metadata() capture.Metadata {
+	if t.catalog == nil {
+		return t.declared
 	}
-	return m
+	return t.catalog.Metadata()
 }
 
 // maskWith makes a pass mask its records by the schemas that an earlier pass has cataloged.
 func (c *content) maskWith(opts Options, cataloged *content, pass mask.Pass, index mask.Index) error {
 	c.audit = mask.Audit{Pass: pass, Skip: opts.SkipUnmaskable, Index: index}
 	for _, name := range opts.Topics {
-		masker := mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Metadata: cataloged.describe(opts, name),
+		masker := mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Metadata: cataloged.topics[name].metadata(),
 			AllowCopies: opts.AllowCopies})
 		if err := masker.CheckDoubts(); err != nil {
 			return fmt.Errorf("%w: %w", ErrMask, err)
@@ -81,9 +83,11 @@ func (c *content) maskWith(opts Options, cataloged *content, pass mask.Pass, ind
 // admit masks a record, and reports whether it may be written.
 func (c *content) admit(ctx context.Context, r *capture.Record, codec uint8) (bool, error) {
 	t := c.topics[string(r.Topic)]
+	// The catalog gets the original, because the pseudonym of a small integer can begin like a schema ID.
+	original := *r
 	keep, err := c.audit.Apply(t.masker, r)
-	if t.catalog != nil {
-		t.catalog.Add(ctx, r)
+	if t.catalog != nil && keep {
+		t.catalog.Add(ctx, &original)
 		if err := t.catalog.Err(); err != nil {
 			return false, fmt.Errorf("%w: %w", ErrRegistry, err)
 		}
@@ -170,7 +174,7 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 	all := map[string]capture.Metadata{}
 	for _, name := range r.topics.Names() {
 		t := r.content.topics[name]
-		m := r.content.describe(r.opts, name)
+		m := t.metadata()
 		m.Codec, m.Settings = codecs[slices.Index(t.byCodec[:], slices.Max(t.byCodec[:]))], map[string]string{}
 		m.MaskedKeys = mask.ChangesKeys(r.opts.Mask, name)
 		described, err := configs.On(name, nil)
@@ -185,17 +189,16 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 		if !m.Registry && 2*t.withID > t.records {
 			note("the values of topic %s have schema IDs; a replay can translate them only if you capture with --schema-registry", name)
 		}
-		if m.Unresolved != "" {
-			note("topic %s: %s, so a replay cannot translate them; if they are schema IDs, check that it is the registry of this cluster",
-				name, m.Unresolved)
-		}
 		for p := range capture.Parts {
+			if unresolved := m.Parts[p].Unresolved; unresolved != "" {
+				note("topic %s: %s, so a replay cannot translate them; if they are schema IDs, check that it is the registry of this cluster",
+					name, unresolved)
+			}
 			if doubt := m.Doubt(name, p); doubt != nil {
 				note("for a replay to another registry, %v", doubt)
 			}
 		}
 		all[name] = m
 	}
-	r.result.Notes = append(r.result.Notes, r.opts.Formats.Unused()...)
 	return all
 }

@@ -39,8 +39,8 @@ type Options struct {
 
 	// Registry supplies the schemas of the records. It may be nil.
 	Registry *schema.Registry
-	// Formats settles which data has them.
-	Formats capture.Formats
+	// Declared holds the arguments of --read-as.
+	Declared []capture.Declaration
 	// Mask applies to each record before it is written. An empty Secret stands for a random one.
 	Mask   []mask.Rule
 	Secret []byte

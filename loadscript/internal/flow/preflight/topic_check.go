@@ -137,6 +137,8 @@ func (c *Check) checkSchemaIDs(r *plan.Replay) error {
 		return fmt.Errorf("the capture has no schemas of topic %s, and if its IDs mean others in this registry, the originals of %q "+
 			"remain: capture with the --schema-registry of its cluster, or pass --trust-schema-ids if this registry has the same IDs",
 			r.Topic, r.SchemaDependent)
+	case c.opts.Dedicated && c.opts.Decode == nil: // No registry gives the IDs another meaning.
+		return nil
 	}
 	return r.Doubt
 }

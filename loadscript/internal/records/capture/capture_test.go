@@ -203,6 +203,19 @@ func TestVersion1IsReadable(t *testing.T) {
 	}
 }
 
+func TestUnresolvedIDsOfRelease09KeepTheirPart(t *testing.T) {
+	for text, p := range map[string]Part{
+		"the registry lacks or denies the schema IDs of 1 of 2 keys":             Key,
+		"the registry's value schema 7 does not decode the records with that ID": Value,
+	} {
+		var want [Parts]PartMetadata
+		want[p].Unresolved = text
+		if got, err := decodeMetadata([]byte(`{"a":{"registry":true,"unresolved":"` + text + `"}}`)); err != nil || got["a"].Parts != want {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	}
+}
+
 func TestMetadataHasABudget(t *testing.T) {
 	if _, err := decodeMetadata([]byte(`{"a":{"schemas":[` + strings.Repeat("{},", maxMetadataTokens) + "{}]}}")); err != errLargeMetadata {
 		t.Errorf("got %v", err)

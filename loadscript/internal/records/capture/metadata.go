@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/wire/client/registryclient"
 	"github.com/streambus/streambus/wire/schema"
@@ -21,12 +22,18 @@ type Metadata struct {
 	MaskedKeys bool `json:"masked_keys,omitempty"`
 
 	// Registry says that the schema IDs were looked up in the registry of the captured cluster.
-	Registry bool     `json:"registry,omitempty"`
-	Schemas  []Schema `json:"schemas,omitempty"`
-	// Unresolved describes a schema ID of the records that Schemas lacks. It is empty if there is none.
+	Registry bool                `json:"registry,omitempty"`
+	Schemas  []Schema            `json:"schemas,omitempty"`
+	Parts    [Parts]PartMetadata `json:"parts,omitzero"`
+}
+
+// PartMetadata says how far the schemas cover the keys or the values.
+type PartMetadata struct {
+	// Unresolved describes a schema ID of the records that the schemas lack. It is empty if there is none.
 	Unresolved string `json:"unresolved,omitempty"`
-	// Unchecked marks the parts in which 64-bit integers, or data of their size, had too many IDs to look up.
-	Unchecked [Parts]bool `json:"unchecked,omitzero"`
+	// Unchecked says that data of an integer's size had too many IDs to look up.
+	Unchecked bool   `json:"unchecked,omitempty"`
+	Format    Format `json:"format,omitempty"`
 }
 
 // Resolve returns the schema of a SchemaID, or nil.
@@ -45,10 +52,10 @@ type Schema struct {
 	ID []byte `json:"id"`
 	// Inline says that some records have the ID in front of their data, and not in a header.
 	Inline bool `json:"inline,omitempty"`
-	// Doubtful says that data with the ID can as well be binary integers that decode by chance. Mixed adds that other
-	// data certainly has the schema.
+	// Unproven says that the schema decodes only data that CanBeIntegers, or only a minority of the data with its ID.
+	// Doubtful says that some may decode by chance.
+	Unproven bool `json:"unproven,omitempty"`
 	Doubtful bool `json:"doubtful,omitempty"`
-	Mixed    bool `json:"mixed,omitempty"`
 	// Subjects holds the schema's version under each of its subjects, if the registry discloses them.
 	Subjects   map[string]int           `json:"subjects,omitempty"`
 	Definition registryclient.Version   `json:"definition"`
@@ -98,15 +105,28 @@ func decodeMetadata(text []byte) (topics map[string]Metadata, err error) {
 		}
 		_, err = tokens.Token()
 	}
-	if json.Unmarshal(text, &topics) != nil {
+	var stored map[string]struct {
+		Metadata
+		// Unresolved is where release 0.9 has that text of one part, which the text names.
+		Unresolved string `json:"unresolved"`
+	}
+	if json.Unmarshal(text, &stored) != nil {
 		return nil, errMalformed
 	}
-	for _, t := range topics {
+
+	topics = map[string]Metadata{}
+	for name, t := range stored {
 		for _, s := range t.Schemas {
 			if s.Part > Value || len(s.ID) == 0 || len(SchemaID(s.ID, nil)) != len(s.ID) {
 				return nil, errMalformed
 			}
 		}
+		if strings.Contains(t.Unresolved, Key.String()) {
+			t.Parts[Key].Unresolved = t.Unresolved
+		} else if t.Unresolved != "" {
+			t.Parts[Value].Unresolved = t.Unresolved
+		}
+		topics[name] = t.Metadata
 	}
 	return topics, nil
 }

@@ -90,8 +90,8 @@ func (t *Translator) Apply(r *Record) {
 		}
 		from := SchemaID(*holder, nil)
 		to := t.IDs[p][string(from)]
-		// A topic that has changed its format can hold 64-bit integers that begin like the ID of its schema.
-		isInteger := to != nil && holder == r.Data(p) && len(*holder) == IntegerSize && !t.Decodes(r, p)
+		// A topic that has changed its format can hold integers that begin like the ID of its schema.
+		isInteger := to != nil && holder == r.Data(p) && CanBeIntegers(*holder, nil) && !t.Decodes(r, p)
 		if to != nil && !isInteger {
 			t.buffers[p] = append(append(t.buffers[p][:0], to...), (*holder)[len(from):]...)
 			*holder = t.buffers[p]

@@ -71,7 +71,7 @@ func (c compiler) captured(v plan.Value) (part, error) {
 	}
 	p := &capturedValue{hides: hasPersonal(v)}
 	if len(v.Fields) > 0 {
-		p.codec = mask.NewCodec(capture.Value, c.scope.schemas)
+		p.codec = mask.NewCodec(capture.Value, c.scope.metadata)
 	}
 	for _, f := range v.Fields {
 		if isPersonal(f.Value) {

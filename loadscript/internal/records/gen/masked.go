@@ -1,7 +1,6 @@
 package gen
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
@@ -24,11 +23,11 @@ func (s *scope) openCapture(flow *plan.Produce) error {
 		return err
 	}
 	masks, audit := flow.Masks(), mask.Audit{Pass: mask.Deliver, Skip: replay.SkipUnmaskable, Index: replay.Originals}
-	codecs := [capture.Parts]*mask.Codec{mask.NewCodec(capture.Key, metadata.Resolve), mask.NewCodec(capture.Value, metadata.Resolve)}
+	codecs := [capture.Parts]*mask.Codec{mask.NewCodec(capture.Key, &metadata), mask.NewCodec(capture.Value, &metadata)}
 	translator := capture.Translator{IDs: replay.SchemaIDs, Decodes: func(r *capture.Record, p capture.Part) bool {
 		return codecs[p].Decode(r) == nil
 	}}
-	s.schemas = resolver(metadata.Schemas, translator)
+	s.metadata = translated(metadata, translator)
 	s.capture, err = datafile.Captured(source, func(r *capture.Record) (bool, error) {
 		if masks {
 			if keep, err := audit.Apply(masker, r); !keep {
@@ -41,19 +40,15 @@ func (s *scope) openCapture(flow *plan.Produce) error {
 	return err
 }
 
-// resolver finds schemas by the IDs that a translator gives them.
-func resolver(schemas []capture.Schema, t capture.Translator) mask.Resolver {
-	return func(part capture.Part, id []byte) *capture.Schema {
-		for i, s := range schemas {
-			if translated := t.IDs[part][string(s.ID)]; translated != nil {
-				s.ID = translated
-			}
-			if s.Part == part && bytes.Equal(s.ID, id) {
-				return &schemas[i]
-			}
+// translated returns the metadata with the IDs that a translator gives the schemas.
+func translated(m capture.Metadata, t capture.Translator) *capture.Metadata {
+	m.Schemas = slices.Clone(m.Schemas)
+	for i, s := range m.Schemas {
+		if id := t.IDs[s.Part][string(s.ID)]; id != nil {
+			m.Schemas[i].ID = id
 		}
-		return nil
 	}
+	return &m
 }
 
 // MaskRules returns the rules for the mask and the fields of a replay.

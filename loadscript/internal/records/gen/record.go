@@ -143,7 +143,7 @@ type scope struct {
 
 	capture  *datafile.Cursor[capture.Record] // nil unless the flow is a replay
 	err      error                            // see Values.Err
-	schemas  mask.Resolver                    // of the records of capture
+	metadata *capture.Metadata                // of the records of capture
 	withheld bool                             // see Records.Withheld
 }
 

@@ -115,6 +115,9 @@ func (a *Audit) Judge() (f Findings, err error) {
 		}
 	}
 	for _, m := range a.Maskers {
+		if err := m.checkEndings(); err != nil {
+			return f, err
+		}
 		if m.skipped > 0 {
 			a.reportOmissions(m, &f, fmt.Sprintf("--skip-unmaskable omits %d of %s; %v", m.skipped, m.records(), m.firstSkip))
 		}

@@ -348,9 +348,6 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 		"a UUID":               {uuid, binary, "", refused},
 		"a schema and window":  {"4839", id + "\x05\x02x" + binary[8:], "", refused},
 		"an unknown schema":    {"4839", id + "\x09\xce\x4b", "", refused},
-		"Avro in 8 bytes":      {"8193", id + "\x09\x82\x80\x01", "", refused},
-		"after a union index":  {"4839", id + "\x09\x02\xce\x4b", "", refused},
-		"another number":       {"8194", id + "\x09\x82\x80\x01", "", kept},
 		"a name":               {`"Real1"`, binary, "", kept},
 		"a short number":       {"483", binary, "", kept},
 		"an integer":           {"4840", binary[:8], "", kept},
@@ -378,7 +375,7 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 	for record, want := range map[string]string{
 		`{"a":234887169}|` + id + "\x0e\x00\x18\x01":            `key has a copy of "value.a".*: key, key.m, key.n$`,
-		`{"a":4839}|` + id + "\x0e\x00\x18\x01\x20\x81\x80\x01": `^refused: topic t has 1 binary key`,
+		`{"a":4839}|` + id + "\x0e\x00\x18\x00\x20\x81\x80\x01": `^refused: topic t has 1 binary key`,
 	} {
 		o := masker(t, "value.a").opts
 		for i := range o.Metadata.Schemas {
@@ -386,6 +383,16 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 		}
 		if got := judged(New(o), []string{record}); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%q: got %s", record, got)
+		}
+	}
+}
+
+// Schema 9 is unknown, and schema 14 decodes its key. Other records' originals would match by chance too often.
+func TestEightBytesAreSearchedBothWaysForTheirOwnRecord(t *testing.T) {
+	for original, key := range map[string]string{"8193": "\x09\x82\x80\x01", "4839": "\x09\x02\xce\x4b", "234887169": "\x0e\x00\x18\x01"} {
+		records := []string{`{"a":1}|` + id + key, `{"a":` + original + "}|" + id + key}
+		if _, omitted, err := surveyed(masker(t, "value.a"), false, records); err != nil || !slices.Equal(omitted, []int{1}) {
+			t.Errorf("%s: omitted %v; %v", original, omitted, err)
 		}
 	}
 }

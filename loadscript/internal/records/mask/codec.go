@@ -14,9 +14,6 @@ import (
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// Resolver returns the schema of a capture.SchemaID, or nil if it is unknown.
-type Resolver func(part capture.Part, id []byte) *capture.Schema
-
 // maxCachedText limits the text of the schemas that a Codec keeps parsed.
 const maxCachedText = 4 << 20
 
@@ -24,7 +21,7 @@ const maxCachedText = 4 << 20
 // safe for concurrent use.
 type Codec struct {
 	part       capture.Part
-	resolve    Resolver
+	metadata   *capture.Metadata
 	cache      map[string]*parsedSchema
 	cachedText int
 
@@ -44,15 +41,15 @@ type parsedSchema struct {
 }
 
 // NewCodec returns a Codec for one part of a topic's records.
-func NewCodec(part capture.Part, resolve Resolver) *Codec {
-	return &Codec{part: part, resolve: resolve, cache: map[string]*parsedSchema{}}
+func NewCodec(part capture.Part, metadata *capture.Metadata) *Codec {
+	return &Codec{part: part, metadata: metadata, cache: map[string]*parsedSchema{}}
 }
 
 func (c *Codec) lookUp(id []byte) (*parsedSchema, error) {
 	if cached := c.cache[string(id)]; cached != nil || id == nil {
 		return cached, nil
 	}
-	stored := c.resolve(c.part, id)
+	stored := c.metadata.Resolve(c.part, id)
 	if stored == nil {
 		return nil, nil
 	}
@@ -114,6 +111,9 @@ func (c *Codec) binary(text []byte) (data []byte) {
 func (c *Codec) Decode(r *capture.Record) (err error) {
 	data, header := *r.Data(c.part), r.SchemaHeader(c.part)
 	id := capture.SchemaID(data, header)
+	if c.metadata.IsBinary(r, c.part) {
+		id = nil
+	}
 	if c.schema, err = c.lookUp(id); err != nil {
 		return err
 	}
@@ -133,8 +133,9 @@ func (c *Codec) Decode(r *capture.Record) (err error) {
 	switch {
 	case json.Valid(c.document) && (c.schema != nil || bytes.ContainsAny(c.document[:1], "{[n")):
 		return nil
-	case c.schema == nil && capture.LikelySchemaID(data, header):
-		return fmt.Errorf("the schema of the %s is unknown: capture with the --schema-registry of its cluster", c.part)
+	case c.schema == nil && c.metadata.NeedsSchema(r, c.part):
+		return fmt.Errorf("the schema of the %s is unknown: capture with the --schema-registry that has it, or, if the %[1]s consists "+
+			"of integers, pass %s", c.part, capture.Declaration{Topic: string(r.Topic), Part: c.part, Format: capture.Binary}.Flag())
 	}
 	return fmt.Errorf("the %s is not a JSON object or array", c.part)
 }

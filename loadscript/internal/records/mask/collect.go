@@ -23,10 +23,13 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	}
 	// Data that may only decode by chance is searched both ways.
 	if !isDocument || (state == untouched && c.isDoubtful(r)) {
-		if isUndecodable(data) || m.canHoldOriginal(p, data) {
+		if isUndecodable(data) {
 			m.undecodable[p]++
 		}
 		m.left = appendRaw(m.left, data, root)
+	}
+	if state == untouched && capture.HasIDOrIsInteger(data) {
+		m.left = appendOtherReadings(m.left, data, root)
 	}
 	if !isDocument {
 		return nil

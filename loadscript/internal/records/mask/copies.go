@@ -110,6 +110,9 @@ func (m *Masker) findCopies() error {
 			continue
 		}
 		found, own := m.originalsIn(f.text)
+		if f.unlikely {
+			found = found[:own]
+		}
 		for i, o := range found {
 			omits := !o.rule.Edit
 			m.count(f.at, &o, i < own)

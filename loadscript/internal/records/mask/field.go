@@ -3,9 +3,13 @@ package mask
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"regexp"
 	"slices"
+	"strconv"
 	"unicode"
+
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
 )
 
 // kinds is a set of the kinds of data by which two fields of a schema can be told apart.
@@ -25,6 +29,8 @@ type field struct {
 	text []byte
 	// kind is the JSON type, which is never kindAddress. It is 0 for another encoding of a field.
 	kind kinds
+	// unlikely says that the data probably means something else, so that only the originals of its own record count.
+	unlikely bool
 }
 
 // place is a path in the records of a topic, with what a survey has found there. The elements of an array share its path.
@@ -165,9 +171,22 @@ func appendRaw(list []field, data []byte, at *place) []field {
 	case len(data) == 0:
 		return list
 	case isBinaryInteger(data):
-		return append(list, field{at, decimal(data), kindNumber})
+		return append(list, field{at: at, text: decimal(data), kind: kindNumber})
 	}
-	return append(list, field{at, data, kindText})
+	return append(list, field{at: at, text: data, kind: kindText})
+}
+
+// appendOtherReadings appends the numbers that 8 bytes with a schema ID hold if that ID was misjudged: the integer, and the
+// Avro varints after the ID. Those three bytes have no room for any other copy.
+func appendOtherReadings(list []field, data []byte, at *place) []field {
+	list = append(list, field{at: at, text: decimal(data), unlikely: true})
+	for body := data[len(capture.SchemaID(data, nil)):]; ; {
+		number, size := binary.Varint(body)
+		if size <= 0 {
+			return list
+		}
+		list, body = append(list, field{at: at, text: strconv.AppendInt(nil, number, 10), unlikely: true}), body[size:]
+	}
 }
 
 var addressInText = regexp.MustCompile(`[\pL\pN._+-]+@[\pL\pN-]+(\.[\pL\pN-]+)*`)

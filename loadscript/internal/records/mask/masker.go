@@ -65,6 +65,8 @@ type Masker struct {
 	positional [capture.Parts]kinds
 	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
 	undecodable [capture.Parts]int
+	// endings describes the keys and the values that were replaced as a whole without a schema.
+	endings [capture.Parts]capture.Endings
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -101,7 +103,7 @@ func (t *tally) add(record int64, condition bool) bool {
 func New(o Options) *Masker {
 	m := &Masker{opts: o, pseudonyms: NewPseudonyms(o.Secret), rules: make([]activeRule, len(o.Rules))}
 	for p := range capture.Parts {
-		m.codecs[p], m.buffers[p] = NewCodec(p, o.Metadata.Resolve), []byte{}
+		m.codecs[p], m.buffers[p] = NewCodec(p, &m.opts.Metadata), []byte{}
 		m.newPlace(nil, p.String())
 	}
 	m.newPlace(nil, "header")
@@ -123,13 +125,24 @@ func New(o Options) *Masker {
 	return m
 }
 
-// CheckDoubts fails if a rule replaces a whole key or value whose format is in doubt, because the replacement must have the
-// same format.
+// CheckDoubts fails if a rule changes a part whose format is in doubt, because the replacement must have the same format.
 func (m *Masker) CheckDoubts() error {
 	for p := range capture.Parts {
-		doubt := m.opts.Metadata.Doubt(m.opts.Topic, p)
-		if doubt != nil && slices.ContainsFunc(m.byPart[p], (*activeRule).replacesWhole) {
-			return doubt
+		if len(m.byPart[p]) == 0 {
+			continue
+		}
+		if err := m.opts.Metadata.Doubt(m.opts.Topic, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEndings fails after a survey if all data that a rule has replaced as integers can as well have an unknown schema.
+func (m *Masker) checkEndings() error {
+	for p := range capture.Parts {
+		if e := m.endings[p]; e.Encoded && !e.Integers && m.opts.Metadata.Parts[p].Format == "" {
+			return capture.AskFormat(m.opts.Topic, p, "a schema ID")
 		}
 	}
 	return nil
@@ -234,7 +247,8 @@ func (m *Masker) maskUndecodable(r *capture.Record, p capture.Part, reason error
 	// Without a schema ID, the data needs no decoding to be replaced as a whole.
 	whole := slices.IndexFunc(rules, (*activeRule).replacesWhole)
 	switch {
-	case whole >= 0 && !capture.LikelySchemaID(*data, r.SchemaHeader(p)):
+	case whole >= 0 && !m.opts.Metadata.NeedsSchema(r, p):
+		m.endings[p].Add(*data)
 		*data, err = m.replaceRaw(rules[whole], *data)
 		return replacedWhole, err
 	case m.strict || slices.ContainsFunc(rules, func(r *activeRule) bool { return !r.Edit }):

@@ -2,10 +2,8 @@ package mask
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"regexp"
-	"strconv"
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/internal/text"
@@ -47,26 +45,6 @@ func isUndecodable(data []byte) bool {
 	return len(data) >= minWholeCopy && !isBinaryInteger(data) && (!utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0)
 }
 
-// canHoldOriginal reports whether data that is searched as an integer can instead be a schema ID that nobody has looked up,
-// followed by Avro with an original. Those three bytes have room only for numbers.
-func (m *Masker) canHoldOriginal(p capture.Part, data []byte) bool {
-	id, metadata := capture.SchemaID(data, nil), &m.opts.Metadata
-	lookedUp := metadata.Registry && metadata.Unresolved == "" && !metadata.Unchecked[p]
-	if lookedUp || len(data) != capture.IntegerSize || !capture.LikelySchemaID(id, nil) {
-		return false
-	}
-	for body := data[len(id):]; ; {
-		number, size := binary.Varint(body)
-		if size <= 0 {
-			return false
-		}
-		if m.isOriginal(strconv.AppendInt(nil, number, 10)) {
-			return true
-		}
-		body = body[size:]
-	}
-}
-
 var integerOrUUID = regexp.MustCompile(`^(-?\d+|` + uuidPattern + `)$`)
 
 // hasBinaryForm reports whether producers commonly write such data in another form than text.
@@ -94,7 +72,7 @@ func (a *Audit) checkUndecodable() error {
 			_, at := m.child(nil, m.places[p], []byte(undecodable))
 			if !at.allowsCopies {
 				return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
-					"if that data has a schema, capture with its --schema-registry; otherwise mask %s too, or, if it is not personal, "+
+					"if that data has a schema, capture with the --schema-registry that has it; otherwise mask %s too, or, if it is not personal, "+
 					"keep it with %s", m.opts.Topic, text.Plural(count, "binary "+m.places[p].name), hider.Name,
 					quote(m.places[p].withTopic()), allowFlag(at))
 			}

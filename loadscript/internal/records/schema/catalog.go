@@ -27,6 +27,8 @@ const (
 type Catalog struct {
 	registry *Registry
 	topic    string
+	// metadata has the declared formats.
+	metadata capture.Metadata
 	parts    [capture.Parts]catalogPart
 	text     int
 	err      error
@@ -39,12 +41,18 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	// hasIntegers says that some data of an integer's size begins with the magic byte, and has no schema that decodes it.
-	// unchecked says that the small ID of such data was not looked up.
-	hasIntegers, unchecked bool
+	// misfits holds the lengths of the data that can be integers, and has no schema that decodes it.
+	misfits lengths
+	endings capture.Endings
+	// undecoded counts such data of one integer's size, and unchecked says that the small ID of some was not looked up.
+	undecoded int64
+	unchecked bool
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
 	latest []byte
 }
+
+// lengths is a set of numbers up to capture.MaxIntegersSize, as bits.
+type lengths uint64
 
 // idClass says whether an ID is as small as a registry's, and whether its data has the size of an integer.
 type idClass struct{ small, integer bool }
@@ -55,13 +63,13 @@ type catalogEntry struct {
 	samples, decoded int
 	// own says that the schema has the subject of the topic's part, and proven that it decodes data that cannot be integers.
 	own, proven bool
-	// fitsIntegers says that the schema decodes data that can be several integers, and fitsInteger data that can be one.
-	fitsIntegers, fitsInteger bool
+	// fits holds the lengths of the other data that it decodes.
+	fits lengths
 }
 
-// Catalog returns an empty catalog.
-func (r *Registry) Catalog(topic string) *Catalog {
-	c := &Catalog{registry: r, topic: topic}
+// Catalog returns a catalog for a topic whose metadata has no schemas yet.
+func (r *Registry) Catalog(topic string, m capture.Metadata) *Catalog {
+	c := &Catalog{registry: r, topic: topic, metadata: m}
 	for p := range c.parts {
 		c.parts[p] = catalogPart{entries: map[string]*catalogEntry{}, missing: map[idClass]int{}}
 	}
@@ -82,7 +90,7 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 	if part.missing[class] >= maxFailedLookups {
 		latest := c.latestID(ctx, p)
 		if !bytes.Equal(id, latest) {
-			part.unchecked = part.unchecked || (class.small && class.integer && header == nil)
+			part.unchecked = part.unchecked || (header == nil && capture.HasIDOrIsInteger(data))
 			return nil
 		}
 	}
@@ -168,7 +176,7 @@ func isRefusal(err error) bool {
 func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 	for p := range capture.Parts {
 		data, header, part := *r.Data(p), r.SchemaHeader(p), &c.parts[p]
-		if data == nil {
+		if data == nil || c.metadata.IsBinary(r, p) {
 			continue
 		}
 		part.records++
@@ -180,16 +188,35 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 			}
 		}
 
-		// Any one integer can decode by chance, so a sample of them proves nothing.
-		canBeInteger := header == nil && len(data) == capture.IntegerSize
-		switch {
-		case canBeInteger && (e == nil || !e.decodes(data, nil)):
-			part.hasIntegers = part.hasIntegers || data[0] == 0
-		case e != nil:
-			e.fitsInteger = e.fitsInteger || canBeInteger
-			e.add(data, header)
+		if capture.CanBeIntegers(data, header) {
+			part.addIntegers(e, data)
+		} else if e != nil && (e.samples < catalogSamples || !e.proven) {
+			decodes := e.decodes(data, header)
+			e.proven = e.proven || decodes
+			e.sample(decodes)
+		}
+		if e != nil {
+			e.Inline = e.Inline || header == nil
 		}
 	}
+}
+
+// addIntegers notes data that can be integers. e is the entry of its ID, or nil. All such data is decoded, because any of it
+// can decode by chance.
+func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
+	part.endings.Add(data)
+	switch {
+	case e != nil && e.decodes(data, nil):
+		e.fits |= 1 << len(data)
+		e.sample(true)
+		return
+	case len(data) == capture.IntegerSize:
+		// An integer is no evidence against a schema.
+		part.undecoded++
+	case e != nil:
+		e.sample(false)
+	}
+	part.misfits |= 1 << len(data)
 }
 
 func (e *catalogEntry) decodes(data, header []byte) bool {
@@ -198,57 +225,63 @@ func (e *catalogEntry) decodes(data, header []byte) bool {
 	return err == nil
 }
 
-// add notes data with the entry's ID. After the samples, it decodes only data of a kind of which none has decoded.
-func (e *catalogEntry) add(data, header []byte) {
-	e.Inline = e.Inline || header == nil
-	fits := &e.proven
-	if capture.CanBeIntegers(data, header) {
-		fits = &e.fitsIntegers
+func (e *catalogEntry) sample(decodes bool) {
+	if e.samples == catalogSamples {
+		return
 	}
-	isSample := e.samples < catalogSamples
-	decodes := (isSample || !*fits) && e.decodes(data, header)
-	*fits = *fits || decodes
-	if isSample {
-		e.samples++
-		if decodes {
-			e.decoded++
-		}
+	e.samples++
+	if decodes {
+		e.decoded++
 	}
 }
 
-// isDoubtful reports whether integers can explain data that the schema decodes. That is so if nothing else shows that the
-// part has the schema, or if the part has integers too.
-func (e *catalogEntry) isDoubtful(part *catalogPart) bool {
-	return (e.fitsIntegers && !e.own && !e.proven) || (e.fitsInteger && part.hasIntegers)
-}
+// HasIntegers reports whether some of the added data can only be an integer.
+func (c *Catalog) HasIntegers(p capture.Part) bool { return c.parts[p].endings.Integers }
 
-// Describe sets the schemas of the metadata, and what is unresolved or in doubt.
-func (c *Catalog) Describe(m *capture.Metadata) {
+// Metadata returns the topic's metadata with the schemas of the added records, and with what is unresolved or in doubt.
+func (c *Catalog) Metadata() capture.Metadata {
+	m := c.metadata
 	for p := range capture.Parts {
-		part, hasSchemas, problem := &c.parts[p], false, ""
-		if part.unknown > 0 {
-			problem = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
-		}
-		for _, id := range slices.Sorted(maps.Keys(part.entries)) {
-			e := part.entries[id]
-			if e == nil || e.samples == 0 {
-				continue
-			}
-			e.Doubtful = e.isDoubtful(part)
-			e.Mixed = e.Doubtful && e.proven
-			hasSchemas = hasSchemas || e.proven || (e.fitsIntegers && !e.Doubtful)
-			decodesMost := 2*e.decoded >= e.samples
-			if decodesMost || e.Doubtful {
-				m.Schemas = append(m.Schemas, e.Schema)
-			}
-			if !decodesMost {
-				problem = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
-			}
-		}
-		// In a part that has no schemas, a few records can start like an ID by chance.
-		if problem != "" && (hasSchemas || 100*part.likely > part.records) {
-			m.Unresolved = problem
-		}
-		m.Unchecked[p] = part.unchecked
+		schemas, unresolved := c.parts[p].describe(p)
+		m.Schemas = append(m.Schemas, schemas...)
+		m.Parts[p].Unresolved, m.Parts[p].Unchecked = unresolved, c.parts[p].unchecked
 	}
+	m.ApplyFormats()
+	return m
+}
+
+func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unresolved string) {
+	likely, hasSchemas := part.likely, false
+	if part.undecoded > 0 && !part.endings.Integers {
+		likely += part.undecoded
+		unresolved = fmt.Sprintf("no schema of the registry decodes %d of %d %ss", part.undecoded, part.records, p)
+	}
+	if part.unknown > 0 {
+		unresolved = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(part.entries)) {
+		e := part.entries[id]
+		if e == nil || e.samples == 0 {
+			continue
+		}
+		// Chance can explain what decodes if most data does not, if nothing else shows that the part has the schema, or if it
+		// has integers too.
+		decodesAny, decodesMost := e.proven || e.fits != 0, 2*e.decoded >= e.samples
+		e.Unproven = !e.proven || !decodesMost
+		e.Doubtful = decodesAny && (!decodesMost || (!e.own && !e.proven) || e.fits&part.misfits != 0)
+		hasSchemas = hasSchemas || e.proven || (decodesAny && !e.Doubtful)
+		if decodesMost || e.Doubtful {
+			schemas = append(schemas, e.Schema)
+		}
+		if !decodesMost {
+			unresolved = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
+		}
+	}
+
+	// In a part that has no schemas, a few records can start like an ID by chance.
+	if !hasSchemas && 100*likely <= part.records {
+		return schemas, ""
+	}
+	return schemas, unresolved
 }

@@ -26,7 +26,7 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, m *capture
 	var schemas []capture.Schema
 	for _, s := range m.Schemas {
 		switch {
-		case s.Part == capture.Key && flow.Key.Kind != "captured":
+		case !slices.Contains(ReplayedParts(flow), s.Part):
 		case !s.Doubtful:
 			schemas = append(schemas, s)
 		case !r.hasUnderSameID(ctx, &s, flow.Topic.Name):
@@ -53,6 +53,14 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, m *capture
 		}
 	}
 	return nil
+}
+
+// ReplayedParts returns the parts that a replay takes from its capture.
+func ReplayedParts(flow *plan.Produce) []capture.Part {
+	if flow.Key.Kind != "captured" {
+		return []capture.Part{capture.Value}
+	}
+	return []capture.Part{capture.Key, capture.Value}
 }
 
 func unqualified(subject string) string {
