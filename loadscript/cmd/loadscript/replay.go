@@ -210,6 +210,10 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 		return source, err
 	}
 	replay.HasSchemas = len(m.Schemas) > 0
+	if !m.Registry && c.registry != nil {
+		err = c.assumeSchemas(ctx, flow, source)
+	}
+
 	for _, p := range schema.ReplayedParts(flow) {
 		doubt := m.Doubt(replay.Topic, p)
 		if doubt != nil {
@@ -218,10 +222,6 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 		if m.Parts[p].Unchecked {
 			replay.Doubt = doubt
 		}
-	}
-
-	if !m.Registry && c.registry != nil {
-		err = c.assumeSchemas(ctx, flow, source)
 	}
 	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
 	return source, err
@@ -266,10 +266,12 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 	})
 	*m = catalog.Metadata()
 
-	// The replay keeps the IDs in any case, so integers that begin like those of other topics are no reason to stop.
-	m.Parts[capture.Key].Unchecked, m.Parts[capture.Value].Unchecked = false, false
+	// The replay keeps the IDs in any case, so integers that begin like unknown or other topics' IDs are no reason to stop.
+	for p := range capture.Parts {
+		m.Parts[p].Unchecked = m.Parts[p].Unchecked && !catalog.HasIntegers(p)
+	}
 	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool {
-		foreign, byChance := schema.Foreign(&s, flow), s.Unproven && catalog.HasIntegers(s.Part)
+		foreign, byChance := schema.Foreign(&s, flow), !s.Proven && catalog.HasIntegers(s.Part)
 		if foreign && !byChance {
 			m.Parts[s.Part].Unresolved = fmt.Sprintf("the registry's %s belongs to another topic", &s)
 		}

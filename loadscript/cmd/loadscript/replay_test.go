@@ -519,6 +519,7 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 		"after many unknown IDs":        {"Key", wideIntegers(0), []string{small}, "binary"},
 		"8 bytes after huge integers":   {"t-key", wideIntegers(1), []string{large}, "schema"},
 		"beside a windowed key":         {"t-key", []string{integer + window}, []string{small, small}, ""},
+		"beside a truncated key":        {"t-key", []string{id1 + "\x02\x02\x02"}, slices.Repeat([]string{small}, 10), ""},
 		"beside integers that decode":   {"t-key", []string{large, integer}, []string{small}, "binary"},
 		"beside integers without an ID": {"Key", []string{id1[:4] + "\x00\x00\x00\x07"}, []string{small}, ""},
 	} {
@@ -545,6 +546,14 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
+func TestShortValuesWithZerosAreNotDoubtfulBesideOthers(t *testing.T) {
+	t.Parallel()
+	short, corrupt := avroData(1, "login", ""), make([]byte, 12)
+	source := listRegistry(t, avroRecord("Login", "Login", "kind", "note"), avroRecord("Signup", "Signup", "email"))
+	c := newTopicCluster(t, kgo.SliceRecord(short), kgo.SliceRecord(avroData(2, "ada@real.test")), kgo.SliceRecord(corrupt))
+	c.expect(replayDir{t, t.TempDir()}.capture()+source+" --mask value.email? --skip-unmaskable", plan.ExitPass, "omits 1 of 3 records")
+}
+
 func TestADeclaredFormatIsHonouredOrRefused(t *testing.T) {
 	t.Parallel()
 	const key, replay = "\x00\x00\x00\x00\x01\x82\x80\x01", `replay("c", speed = "max")`
@@ -552,7 +561,7 @@ func TestADeclaredFormatIsHonouredOrRefused(t *testing.T) {
 	c, staging, d := newTopicCluster(t, keyed(key)...), stagingCluster(t, 1), replayDir{t, t.TempDir()}
 	c.expect(d.capture()+source+" --read-as key=binary", plan.ExitConfig, "write TOPIC:key=binary")
 	c.expect(d.capture()+source+" --read-as t:key=binary --read-as t:key=schema", plan.ExitConfig, "pass only one")
-	c.expect(d.capture()+source+" --read-as u:key=binary", plan.ExitConfig, "no topic of that name")
+	c.expect(d.capture()+source+" --read-as u:key=binary", plan.ExitConfig, "not the name of a captured topic")
 
 	// The declaration overrules even the topic's own subject.
 	c.expect(d.capture()+source, plan.ExitPass, "1 schema")
@@ -575,10 +584,10 @@ func TestIDsThatWereNotLookedUpStayOnTheirCluster(t *testing.T) {
 	c.expect(d.run(replay)+source, plan.ExitPass, "")
 	staging.expect(d.run(replay), plan.ExitConfig, "nothing was sent, because "+doubt)
 	staging.expect(d.run(replay)+target, plan.ExitConfig, "nothing was sent, because "+doubt)
-	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitConfig, "the others were not looked up")
+	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitConfig, "lacks or cannot decode many IDs of the keys")
 }
 
-func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfSomeMustBe(t *testing.T) {
+func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfTheyEndLikeThem(t *testing.T) {
 	t.Parallel()
 	const encoded, integer, small = "\x00\x00\x00\x00\x02\x82\x80\x01", "\x00\x00\x00\x00\x02\x82\x80\x81", "\x00\x00\x00\x00\x00\x00\x00"
 	const replay = `replay("c", speed = "max")`
@@ -586,13 +595,20 @@ func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfSomeMustBe(t *testing.T) 
 	foreign := listRegistry(t, avroRecord("other", "O"), registered{Subject: "u-key", Schema: `"long"`})
 	d := replayDir{t, t.TempDir()}
 
-	c := newTopicCluster(t, keyed(encoded, encoded)...)
+	// A stray record does not make integers of the others.
+	c := newTopicCluster(t, keyed(append(slices.Repeat([]string{encoded}, 10), integer, "test-key")...)...)
 	c.expect(d.capture()+" --mask key", plan.ExitConfig, doubt)
 	c.expect(d.capture()+" --mask key --read-as t:key=schema", plan.ExitConfig, "the schema of the key is unknown")
 	c.expect(d.capture()+" --mask key --read-as t:key=binary", plan.ExitPass, "")
 	c.expect(d.capture(), plan.ExitPass, "")
-	stagingCluster(t, 1).expect(d.run(replay)+lacking, plan.ExitConfig, "no schema of the registry decodes 2 of 2 keys.*t:key=binary")
+	stagingCluster(t, 1).expect(d.run(replay)+lacking, plan.ExitConfig, "nothing was sent, because "+doubt)
+	c.expect(d.run(`replay("c", to = "u", speed = "max")`)+lacking, plan.ExitPass, "")
 	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitConfig, "belongs to another topic")
+
+	c = newTopicCluster(t, kgo.KeyStringRecord(encoded, `{"id":1}`), kgo.KeyStringRecord("k", `{"id":8193}`))
+	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, "1 binary key that masking cannot decode")
+	c.expect(d.capture()+" --mask value.id --read-as t:key=schema", plan.ExitConfig, "1 binary key that masking cannot decode")
+	c.expect(d.capture()+" --mask value.id --read-as t:key=binary", plan.ExitPass, "")
 
 	c = newTopicCluster(t, keyed(encoded, integer)...)
 	c.expect(d.capture()+" --mask key", plan.ExitPass, "")

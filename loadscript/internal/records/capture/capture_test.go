@@ -2,9 +2,11 @@ package capture
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -200,6 +202,39 @@ func TestVersion1IsReadable(t *testing.T) {
 	n := 0
 	if err := merged(t, file, func(*Index, *Record) { n++ }); err != nil || n != 3 {
 		t.Errorf("%d records, %v", n, err)
+	}
+}
+
+func TestCanBeIntegers(t *testing.T) {
+	const long, window, id = "\x00\x00\x00\x00\x01\x82\x80\x01", "\x00\x00\x01\x8b\xcf\xe5\x68\x01", "\x00\x00\x00\x00\x01"
+	for data, want := range map[string]bool{
+		long: true, long + window: true, long + window + window: true, "\x00\x00\x00\x07" + window: true,
+		long[:7]: false, long + "\x00": false, "test-key": false, id + "\x0cuser-1": false, id + "\x00\x0a\x04user": false,
+	} {
+		if got := CanBeIntegers([]byte(data), nil); got != want || CanBeIntegers([]byte(data), []byte(id)) {
+			t.Errorf("%q: got %v", data, got)
+		}
+	}
+}
+
+func TestRoundIntegersDoNotLookEncoded(t *testing.T) {
+	const day = 86_400_000
+	var days, avro Endings
+	for i := range int64(30) {
+		days.Add(binary.BigEndian.AppendUint64(nil, uint64((20_000+i)*day)))
+		avro.Add(binary.AppendVarint([]byte{0, 0, 0, 0, 1}, (10+i)*1024))
+	}
+	if !days.AreIntegers() || !avro.LookEncoded() {
+		t.Errorf("got %+v and %+v", days, avro)
+	}
+}
+
+// Release 0.9 did not say whether a schema is proven.
+func TestDeclaringIntegersRemovesOnlyTheSchemasThatCanBeTheirs(t *testing.T) {
+	kept := []Schema{{Part: Key, Inline: true, Proven: true}, {Part: Key}, {Part: Value, Inline: true}}
+	m := Metadata{Schemas: append([]Schema{{Part: Key, Inline: true}}, kept...)}
+	if err := m.Declare("t", []Declaration{{"t", Key, Binary}, {"u", Value, Binary}}); err != nil || !reflect.DeepEqual(m.Schemas, kept) {
+		t.Errorf("got %+v, %v", m.Schemas, err)
 	}
 }
 

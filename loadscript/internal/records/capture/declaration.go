@@ -40,7 +40,7 @@ func ParseDeclarations(texts, topics []string) (list []Declaration, err error) {
 		samePart := func(earlier Declaration) bool { return earlier.Topic == d.Topic && earlier.Part == d.Part }
 		switch {
 		case !slices.Contains(topics, d.Topic):
-			return nil, fmt.Errorf("%s: no topic of that name is captured or replayed", d.Flag())
+			return nil, fmt.Errorf("%s: that is not the name of a captured topic", d.Flag())
 		case slices.ContainsFunc(list, samePart):
 			return nil, fmt.Errorf("%s: an earlier flag names the same data, so pass only one", d.Flag())
 		}
@@ -74,9 +74,9 @@ func (m *Metadata) ApplyFormats() {
 			continue
 		case part.Format == Binary:
 			part.Unresolved = ""
-			m.Schemas = slices.DeleteFunc(m.Schemas, func(s Schema) bool { return s.Part == p && s.Unproven })
+			m.Schemas = slices.DeleteFunc(m.Schemas, func(s Schema) bool { return s.Part == p && s.Inline && !s.Proven })
 		case part.Unchecked:
-			part.Unresolved = fmt.Sprintf("the registry lacks so many IDs of the %ss that the others were not looked up", p)
+			part.Unresolved = fmt.Sprintf("the registry lacks or cannot decode many IDs of the %ss", p)
 		}
 		part.Unchecked = false
 		for i := range m.Schemas {

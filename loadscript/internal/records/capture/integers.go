@@ -9,18 +9,15 @@ import (
 // IntegerSize is the length of a key or value from Kafka's LongSerializer. From 2^24 on, it begins like a schema ID.
 const IntegerSize = 8
 
-// MaxIntegersSize is the greatest length of data that CanBeIntegers.
-const MaxIntegersSize = 4 * IntegerSize
-
 // CanBeIntegers reports whether a key or value begins with the magic byte, but looks like one 64-bit integer, or like a few
 // integers, as a windowed key does. Such data can decode by chance with the schema whose ID it seems to have.
 func CanBeIntegers(data, header []byte) bool {
-	if header != nil || len(data) < IntegerSize || len(data) > MaxIntegersSize || len(data)%4 != 0 || data[0] != 0 {
+	if header != nil || len(data) < IntegerSize || len(data) > 4*IntegerSize || len(data)%4 != 0 || data[0] != 0 {
 		return false
 	}
-	// Few integers fill all their bytes, whereas text after a schema ID and a Protobuf message index has no zero byte.
-	const afterIndex = 6
-	return len(data) == IntegerSize || bytes.IndexByte(data[afterIndex:], 0) >= 0
+	// A 64-bit integer that follows another integer begins with zeros, whereas text after a schema ID has none.
+	followsInt32 := data[4] == 0 && data[5] == 0
+	return len(data) == IntegerSize || followsInt32 || bytes.IndexByte(data[6:], 0) >= 0
 }
 
 // HasIDOrIsInteger reports whether data has the size of an integer, and also begins like a registry's schema ID.
@@ -28,20 +25,31 @@ func HasIDOrIsInteger(data []byte) bool {
 	return len(data) == IntegerSize && LikelySchemaID(SchemaID(data, nil), nil)
 }
 
-// Endings tells integers from encoded data of their size without a schema. Avro, Protobuf and JSON end with the last byte
-// of a varint or with ASCII, whose high bit is clear. Half of all integers have it set.
+// Endings tells integers from encoded data of their size without a schema. Avro, Protobuf and JSON end with ASCII or with a
+// varint in its shortest form, and only half of all integers do.
 type Endings struct {
-	// Integers says that some data can only be an integer, and Encoded that some can be encoded data.
-	Integers, Encoded bool
+	// Encoded counts the data that can be encoded, and integers the other data that begins with the magic byte.
+	Encoded, integers int
 }
 
 // Add notes a key or value without a schema header.
 func (e *Endings) Add(data []byte) {
-	if len(data) == IntegerSize {
-		canBeEncoded := HasIDOrIsInteger(data) && data[IntegerSize-1] < 0x80
-		e.Integers, e.Encoded = e.Integers || !canBeEncoded, e.Encoded || canBeEncoded
+	if len(data) != IntegerSize || data[0] != 0 {
+		return
+	}
+	previous, last := data[IntegerSize-2], data[IntegerSize-1]
+	if HasIDOrIsInteger(data) && last < 0x80 && (last != 0 || previous < 0x80) {
+		e.Encoded++
+	} else {
+		e.integers++
 	}
 }
+
+// LookEncoded reports whether over 90 % of the data can be encoded, which allows for a few stray records.
+func (e *Endings) LookEncoded() bool { return e.Encoded > 9*e.integers }
+
+// AreIntegers reports whether there is such data, and it does not look encoded.
+func (e *Endings) AreIntegers() bool { return e.integers > 0 && !e.LookEncoded() }
 
 // Doubt says that a part can be integers as well as data with schema IDs, and how to settle that. It returns nil if there is
 // no doubt.

@@ -31,7 +31,8 @@ type Metadata struct {
 type PartMetadata struct {
 	// Unresolved describes a schema ID of the records that the schemas lack. It is empty if there is none.
 	Unresolved string `json:"unresolved,omitempty"`
-	// Unchecked says that data of an integer's size had too many IDs to look up.
+	// Unchecked says that data of an integer's size can have schemas that the capture lacks: it has too many IDs to look up,
+	// or it looks encoded.
 	Unchecked bool   `json:"unchecked,omitempty"`
 	Format    Format `json:"format,omitempty"`
 }
@@ -52,9 +53,9 @@ type Schema struct {
 	ID []byte `json:"id"`
 	// Inline says that some records have the ID in front of their data, and not in a header.
 	Inline bool `json:"inline,omitempty"`
-	// Unproven says that the schema decodes only data that CanBeIntegers, or only a minority of the data with its ID.
-	// Doubtful says that some may decode by chance.
-	Unproven bool `json:"unproven,omitempty"`
+	// Proven says that the schema decodes most data with its ID, including some that cannot be integers. Doubtful says that
+	// some may decode by chance.
+	Proven   bool `json:"proven,omitempty"`
 	Doubtful bool `json:"doubtful,omitempty"`
 	// Subjects holds the schema's version under each of its subjects, if the registry discloses them.
 	Subjects   map[string]int           `json:"subjects,omitempty"`

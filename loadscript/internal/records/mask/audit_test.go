@@ -390,7 +390,7 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 // Schema 9 is unknown, and schema 14 decodes its key. Other records' originals would match by chance too often.
 func TestEightBytesAreSearchedBothWaysForTheirOwnRecord(t *testing.T) {
 	for original, key := range map[string]string{"8193": "\x09\x82\x80\x01", "4839": "\x09\x02\xce\x4b", "234887169": "\x0e\x00\x18\x01"} {
-		records := []string{`{"a":1}|` + id + key, `{"a":` + original + "}|" + id + key}
+		records := []string{`{"a":1}|` + id + key, `{"a":` + original + "}|" + id + key, `{"a":1}|` + id + "\x09\x00\x00\x80"}
 		if _, omitted, err := surveyed(masker(t, "value.a"), false, records); err != nil || !slices.Equal(omitted, []int{1}) {
 			t.Errorf("%s: omitted %v; %v", original, omitted, err)
 		}

@@ -133,11 +133,14 @@ func (c *Codec) Decode(r *capture.Record) (err error) {
 	switch {
 	case json.Valid(c.document) && (c.schema != nil || bytes.ContainsAny(c.document[:1], "{[n")):
 		return nil
-	case c.schema == nil && c.metadata.NeedsSchema(r, c.part):
-		return fmt.Errorf("the schema of the %s is unknown: capture with the --schema-registry that has it, or, if the %[1]s consists "+
-			"of integers, pass %s", c.part, capture.Declaration{Topic: string(r.Topic), Part: c.part, Format: capture.Binary}.Flag())
+	case c.schema != nil || !c.metadata.NeedsSchema(r, c.part):
+		return fmt.Errorf("the %s is not a JSON object or array", c.part)
 	}
-	return fmt.Errorf("the %s is not a JSON object or array", c.part)
+	alternative := ""
+	if capture.CanBeIntegers(data, header) {
+		alternative = ", or, if it is integers, pass " + capture.Declaration{Topic: string(r.Topic), Part: c.part, Format: capture.Binary}.Flag()
+	}
+	return fmt.Errorf("the schema of the %s is unknown: capture with the --schema-registry that has it%s", c.part, alternative)
 }
 
 // Document returns the current document, which is valid until it changes.

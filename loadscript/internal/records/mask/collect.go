@@ -21,18 +21,19 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 			return err
 		}
 	}
-	// Data that may only decode by chance is searched both ways.
-	if !isDocument || (state == untouched && c.isDoubtful(r)) {
-		if isUndecodable(data) {
-			m.undecodable[p]++
-		}
-		m.left = appendRaw(m.left, data, root)
-	}
-	if state == untouched && capture.HasIDOrIsInteger(data) {
-		m.left = appendOtherReadings(m.left, data, root)
-	}
 	if !isDocument {
+		m.collectRaw(r, p)
+		m.endings[p].Add(data)
+		m.left = appendAvroNumbers(m.left, data, root)
 		return nil
+	}
+	// Data that may decode by chance is searched both ways.
+	switch {
+	case state != untouched:
+	case c.isDoubtful(r):
+		m.collectRaw(r, p)
+	case capture.HasIDOrIsInteger(data):
+		m.left = append(m.left, field{at: root, text: decimal(data), unlikely: true})
 	}
 
 	for _, rule := range m.byPart[p] {
@@ -44,6 +45,15 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 		m.positional[p] |= m.left[i].contains()
 	}
 	return nil
+}
+
+// collectRaw adds the key or the value to m.left as data without a schema.
+func (m *Masker) collectRaw(r *capture.Record, p capture.Part) {
+	data := *r.Data(p)
+	if isUndecodable(data) || m.opts.Metadata.NeedsSchema(r, p) {
+		m.undecodable[p]++
+	}
+	m.left = appendRaw(m.left, data, m.places[p])
 }
 
 // collectHeaders adds the unmasked headers to m.left.

@@ -176,10 +176,12 @@ func appendRaw(list []field, data []byte, at *place) []field {
 	return append(list, field{at: at, text: data, kind: kindText})
 }
 
-// appendOtherReadings appends the numbers that 8 bytes with a schema ID hold if that ID was misjudged: the integer, and the
-// Avro varints after the ID. Those three bytes have no room for any other copy.
-func appendOtherReadings(list []field, data []byte, at *place) []field {
-	list = append(list, field{at: at, text: decimal(data), unlikely: true})
+// appendAvroNumbers appends the numbers that an integer holds if it is really a schema ID and Avro. The three bytes after the ID
+// have no room for any other copy.
+func appendAvroNumbers(list []field, data []byte, at *place) []field {
+	if !capture.HasIDOrIsInteger(data) {
+		return list
+	}
 	for body := data[len(capture.SchemaID(data, nil)):]; ; {
 		number, size := binary.Varint(body)
 		if size <= 0 {

@@ -65,7 +65,7 @@ type Masker struct {
 	positional [capture.Parts]kinds
 	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
 	undecodable [capture.Parts]int
-	// endings describes the keys and the values that were replaced as a whole without a schema.
+	// endings describes the keys and the values that were replaced or searched without a schema.
 	endings [capture.Parts]capture.Endings
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
@@ -138,10 +138,15 @@ func (m *Masker) CheckDoubts() error {
 	return nil
 }
 
-// checkEndings fails after a survey if all data that a rule has replaced as integers can as well have an unknown schema.
+// looksEncoded reports whether the data of a part that a survey has read as integers more likely has an unknown schema.
+func (m *Masker) looksEncoded(p capture.Part) bool {
+	return m.endings[p].LookEncoded() && m.opts.Metadata.Parts[p].Format == ""
+}
+
+// checkEndings fails if a rule has replaced such data.
 func (m *Masker) checkEndings() error {
 	for p := range capture.Parts {
-		if e := m.endings[p]; e.Encoded && !e.Integers && m.opts.Metadata.Parts[p].Format == "" {
+		if len(m.byPart[p]) > 0 && m.looksEncoded(p) {
 			return capture.AskFormat(m.opts.Topic, p, "a schema ID")
 		}
 	}

@@ -65,7 +65,11 @@ func (a *Audit) checkUndecodable() error {
 	}
 
 	for _, m := range a.Maskers {
-		for p, count := range m.undecodable {
+		for p := range capture.Parts {
+			count := m.undecodable[p]
+			if m.looksEncoded(p) {
+				count += m.endings[p].Encoded
+			}
 			if count == 0 {
 				continue
 			}

@@ -41,18 +41,14 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	// misfits holds the lengths of the data that can be integers, and has no schema that decodes it.
-	misfits lengths
-	endings capture.Endings
-	// undecoded counts such data of one integer's size, and unchecked says that the small ID of some was not looked up.
+	endings                  capture.Endings
+	// undecoded counts the data of an integer's size that begins with the magic byte, and has no schema that decodes it.
+	// unchecked says that the small ID of some was not looked up.
 	undecoded int64
 	unchecked bool
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
 	latest []byte
 }
-
-// lengths is a set of numbers up to capture.MaxIntegersSize, as bits.
-type lengths uint64
 
 // idClass says whether an ID is as small as a registry's, and whether its data has the size of an integer.
 type idClass struct{ small, integer bool }
@@ -63,8 +59,8 @@ type catalogEntry struct {
 	samples, decoded int
 	// own says that the schema has the subject of the topic's part, and proven that it decodes data that cannot be integers.
 	own, proven bool
-	// fits holds the lengths of the other data that it decodes.
-	fits lengths
+	// fitsInteger says that it decodes data that can be one integer, and fitsSeveral data that can be more.
+	fitsInteger, fitsSeveral bool
 }
 
 // Catalog returns a catalog for a topic whose metadata has no schemas yet.
@@ -205,18 +201,17 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 // can decode by chance.
 func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
 	part.endings.Add(data)
-	switch {
-	case e != nil && e.decodes(data, nil):
-		e.fits |= 1 << len(data)
-		e.sample(true)
-		return
-	case len(data) == capture.IntegerSize:
-		// An integer is no evidence against a schema.
+	decodes := e != nil && e.decodes(data, nil)
+	switch isOne := len(data) == capture.IntegerSize; {
+	case isOne && !decodes: // An integer is no evidence against a schema.
 		part.undecoded++
+	case isOne:
+		e.fitsInteger = true
+		e.sample(true)
 	case e != nil:
-		e.sample(false)
+		e.fitsSeveral = e.fitsSeveral || decodes
+		e.sample(decodes)
 	}
-	part.misfits |= 1 << len(data)
 }
 
 func (e *catalogEntry) decodes(data, header []byte) bool {
@@ -235,53 +230,62 @@ func (e *catalogEntry) sample(decodes bool) {
 	}
 }
 
-// HasIntegers reports whether some of the added data can only be an integer.
-func (c *Catalog) HasIntegers(p capture.Part) bool { return c.parts[p].endings.Integers }
+// HasIntegers reports whether the added data of an integer's size ends as integers do.
+func (c *Catalog) HasIntegers(p capture.Part) bool { return c.parts[p].endings.AreIntegers() }
 
 // Metadata returns the topic's metadata with the schemas of the added records, and with what is unresolved or in doubt.
 func (c *Catalog) Metadata() capture.Metadata {
 	m := c.metadata
 	for p := range capture.Parts {
-		schemas, unresolved := c.parts[p].describe(p)
-		m.Schemas = append(m.Schemas, schemas...)
-		m.Parts[p].Unresolved, m.Parts[p].Unchecked = unresolved, c.parts[p].unchecked
+		part := &c.parts[p]
+		schemas, unresolved := part.describe(p)
+		m.Schemas, m.Parts[p].Unresolved = append(m.Schemas, schemas...), unresolved
+		// Fewer undecoded records than a tenth are more likely corrupt.
+		m.Parts[p].Unchecked = part.unchecked || (part.endings.LookEncoded() && 10*part.undecoded >= part.records)
 	}
 	m.ApplyFormats()
 	return m
 }
 
+// describe returns the part's schemas, and what they lack.
 func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unresolved string) {
-	likely, hasSchemas := part.likely, false
-	if part.undecoded > 0 && !part.endings.Integers {
-		likely += part.undecoded
-		unresolved = fmt.Sprintf("no schema of the registry decodes %d of %d %ss", part.undecoded, part.records, p)
-	}
 	if part.unknown > 0 {
 		unresolved = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
 	}
-
+	hasProven := slices.ContainsFunc(slices.Collect(maps.Values(part.entries)), func(e *catalogEntry) bool { return e != nil && e.proven })
+	hasSchemas := hasProven
 	for _, id := range slices.Sorted(maps.Keys(part.entries)) {
 		e := part.entries[id]
 		if e == nil || e.samples == 0 {
 			continue
 		}
-		// Chance can explain what decodes if most data does not, if nothing else shows that the part has the schema, or if it
-		// has integers too.
-		decodesAny, decodesMost := e.proven || e.fits != 0, 2*e.decoded >= e.samples
-		e.Unproven = !e.proven || !decodesMost
-		e.Doubtful = decodesAny && (!decodesMost || (!e.own && !e.proven) || e.fits&part.misfits != 0)
-		hasSchemas = hasSchemas || e.proven || (decodesAny && !e.Doubtful)
-		if decodesMost || e.Doubtful {
+		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven, part.undecoded > 0)
+		hasSchemas = hasSchemas || (e.decodesMost() && !e.Doubtful)
+		if e.decodesMost() || e.Doubtful {
 			schemas = append(schemas, e.Schema)
 		}
-		if !decodesMost {
+		if !e.decodesMost() {
 			unresolved = fmt.Sprintf("the registry's %s does not decode the records with that ID", &e.Schema)
 		}
 	}
 
 	// In a part that has no schemas, a few records can start like an ID by chance.
-	if !hasSchemas && 100*likely <= part.records {
+	if !hasSchemas && 100*part.likely <= part.records {
 		return schemas, ""
 	}
 	return schemas, unresolved
+}
+
+func (e *catalogEntry) decodesMost() bool { return 2*e.decoded >= e.samples }
+
+// isDoubtful reports whether chance can explain data that the schema decodes. hasProven says that a schema of the same part is
+// proven, and hasIntegers that the part has data of an integer's size that no schema decodes.
+func (e *catalogEntry) isDoubtful(hasProven, hasIntegers bool) bool {
+	switch {
+	case !e.decodesMost():
+		return e.proven || e.fitsInteger || e.fitsSeveral
+	case e.fitsInteger: // Its three bytes after the ID decode so often that only this schema's own evidence counts.
+		return hasIntegers || !(e.own || e.proven)
+	}
+	return !e.own && !hasProven
 }
