@@ -215,6 +215,7 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	}
 
 	for _, p := range schema.ReplayedParts(flow) {
+		replay.Binary[p] = m.Parts[p].Format == capture.Binary
 		doubt := m.Doubt(replay.Topic, p)
 		if doubt != nil {
 			c.notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: "for a replay to another registry, " + doubt.Error()})

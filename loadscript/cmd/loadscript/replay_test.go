@@ -595,8 +595,8 @@ func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfTheyEndLikeThem(t *testin
 	foreign := listRegistry(t, avroRecord("other", "O"), registered{Subject: "u-key", Schema: `"long"`})
 	d := replayDir{t, t.TempDir()}
 
-	// A stray record does not make integers of the others.
-	c := newTopicCluster(t, keyed(append(slices.Repeat([]string{encoded}, 10), integer, "test-key")...)...)
+	// Neither a stray record nor small integers make integers of the others.
+	c := newTopicCluster(t, keyed(append(slices.Repeat([]string{encoded}, 10), integer, "test-key", small+"\x81", small+"\x82")...)...)
 	c.expect(d.capture()+" --mask key", plan.ExitConfig, doubt)
 	c.expect(d.capture()+" --mask key --read-as t:key=schema", plan.ExitConfig, "the schema of the key is unknown")
 	c.expect(d.capture()+" --mask key --read-as t:key=binary", plan.ExitPass, "")
@@ -604,9 +604,10 @@ func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfTheyEndLikeThem(t *testin
 	stagingCluster(t, 1).expect(d.run(replay)+lacking, plan.ExitConfig, "nothing was sent, because "+doubt)
 	c.expect(d.run(`replay("c", to = "u", speed = "max")`)+lacking, plan.ExitPass, "")
 	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitConfig, "belongs to another topic")
+	stagingCluster(t, 1).expect(d.run(replay), plan.ExitPass, `schema\s+IDs\s+of\s+topic\s+t\s+were\s+not\s+checked`)
 
 	c = newTopicCluster(t, kgo.KeyStringRecord(encoded, `{"id":1}`), kgo.KeyStringRecord("k", `{"id":8193}`))
-	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, "1 binary key that masking cannot decode")
+	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, `the key equals an original of "value.id" in 1 of 2 records`)
 	c.expect(d.capture()+" --mask value.id --read-as t:key=schema", plan.ExitConfig, "1 binary key that masking cannot decode")
 	c.expect(d.capture()+" --mask value.id --read-as t:key=binary", plan.ExitPass, "")
 

@@ -213,7 +213,8 @@ func (c *Check) check(s *plan.Scenario, w writer) error {
 		if err := c.checkReplay(flow, sent, held, partitions); err != nil {
 			return err
 		}
-		if !r.HasSchemas && !c.isSource(r) && !c.opts.Dedicated && sent.HasSchemaIDs() {
+		hasIDs := func(p capture.Part) bool { return !r.Binary[p] && sent.HasSchemaIDs(p) }
+		if !r.HasSchemas && !c.isSource(r) && !c.opts.Dedicated && (hasIDs(capture.Key) || hasIDs(capture.Value)) {
 			c.warn(s, "schema IDs of topic "+r.Topic, "the capture has no schemas, and they may mean others on this cluster")
 		}
 	}

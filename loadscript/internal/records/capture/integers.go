@@ -28,13 +28,13 @@ func HasIDOrIsInteger(data []byte) bool {
 // Endings tells integers from encoded data of their size without a schema. Avro, Protobuf and JSON end with ASCII or with a
 // varint in its shortest form, and only half of all integers do.
 type Endings struct {
-	// Encoded counts the data that can be encoded, and integers the other data that begins with the magic byte.
+	// Encoded counts the data that can be encoded, and integers the other data that begins like a schema ID.
 	Encoded, integers int
 }
 
 // Add notes a key or value without a schema header.
 func (e *Endings) Add(data []byte) {
-	if len(data) != IntegerSize || data[0] != 0 {
+	if len(data) != IntegerSize || SchemaID(data, nil) == nil {
 		return
 	}
 	previous, last := data[IntegerSize-2], data[IntegerSize-1]

@@ -387,12 +387,19 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 	}
 }
 
-// Schema 9 is unknown, and schema 14 decodes its key. Other records' originals would match by chance too often.
-func TestEightBytesAreSearchedBothWaysForTheirOwnRecord(t *testing.T) {
-	for original, key := range map[string]string{"8193": "\x09\x82\x80\x01", "4839": "\x09\x02\xce\x4b", "234887169": "\x0e\x00\x18\x01"} {
-		records := []string{`{"a":1}|` + id + key, `{"a":` + original + "}|" + id + key, `{"a":1}|` + id + "\x09\x00\x00\x80"}
-		if _, omitted, err := surveyed(masker(t, "value.a"), false, records); err != nil || !slices.Equal(omitted, []int{1}) {
-			t.Errorf("%s: omitted %v; %v", original, omitted, err)
+// Schema 9 is unknown, and schema 14 decodes its key. Each key holds the number in the reading that masking does not choose.
+func TestEightBytesAreSearchedBothWays(t *testing.T) {
+	const integer = `{"a":1}|` + id + "\x09\x02\x02\x80"
+	for number, key := range map[string]string{"8193": "\x09\x82\x80\x01", "4839": "\x09\x02\xce\x4b", "234887169": "\x0e\x00\x18\x01"} {
+		own, other := `{"a":`+number+"}|"+id+key, `{"a":1}|`+id+key
+		if _, omitted, err := surveyed(masker(t, "value.a"), false, []string{other, own, integer}); err != nil || !slices.Equal(omitted, []int{1}) {
+			t.Errorf("%s: omitted %v; %v", number, omitted, err)
+		}
+		for integers, want := range map[int]string{1: `^refused: read as Avro .* 2 of 4 records .* --allow-copies "t:key"`, 7: `^warnings \[\]`} {
+			records := append(slices.Repeat([]string{integer}, integers), other, other, `{"a":`+number+"}")
+			if got := judged(masker(t, "value.a"), records); !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("%s beside %d integers: got %s", number, integers, got)
+			}
 		}
 	}
 }

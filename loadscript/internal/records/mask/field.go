@@ -29,7 +29,7 @@ type field struct {
 	text []byte
 	// kind is the JSON type, which is never kindAddress. It is 0 for another encoding of a field.
 	kind kinds
-	// unlikely says that the data probably means something else, so that only the originals of its own record count.
+	// unlikely says that the data probably means something else, so that another record's original is no reason to omit it.
 	unlikely bool
 }
 
@@ -43,6 +43,7 @@ type place struct {
 	records      tally
 	copies       map[*activeRule]*copies
 	allowsCopies bool
+	unlikely     unlikelyCopies
 	// isRule says that a rule has the same topic and path, as one for the values of a map has for its keys.
 	isRule bool
 }

@@ -65,11 +65,7 @@ func (a *Audit) checkUndecodable() error {
 	}
 
 	for _, m := range a.Maskers {
-		for p := range capture.Parts {
-			count := m.undecodable[p]
-			if m.looksEncoded(p) {
-				count += m.endings[p].Encoded
-			}
+		for p, count := range m.undecodable {
 			if count == 0 {
 				continue
 			}

@@ -41,11 +41,11 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	endings                  capture.Endings
-	// undecoded counts the data of an integer's size that begins with the magic byte, and has no schema that decodes it.
+	// hasIntegers says that some data of an integer's size begins with the magic byte, and has no schema that decodes it.
 	// unchecked says that the small ID of some was not looked up.
-	undecoded int64
-	unchecked bool
+	hasIntegers, unchecked bool
+	// undecoded describes that data, and endings all of its size.
+	undecoded, endings capture.Endings
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
 	latest []byte
 }
@@ -204,7 +204,8 @@ func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
 	decodes := e != nil && e.decodes(data, nil)
 	switch isOne := len(data) == capture.IntegerSize; {
 	case isOne && !decodes: // An integer is no evidence against a schema.
-		part.undecoded++
+		part.hasIntegers = true
+		part.undecoded.Add(data)
 	case isOne:
 		e.fitsInteger = true
 		e.sample(true)
@@ -241,7 +242,7 @@ func (c *Catalog) Metadata() capture.Metadata {
 		schemas, unresolved := part.describe(p)
 		m.Schemas, m.Parts[p].Unresolved = append(m.Schemas, schemas...), unresolved
 		// Fewer undecoded records than a tenth are more likely corrupt.
-		m.Parts[p].Unchecked = part.unchecked || (part.endings.LookEncoded() && 10*part.undecoded >= part.records)
+		m.Parts[p].Unchecked = part.unchecked || (part.undecoded.LookEncoded() && 10*int64(part.undecoded.Encoded) >= part.records)
 	}
 	m.ApplyFormats()
 	return m
@@ -259,7 +260,7 @@ func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unr
 		if e == nil || e.samples == 0 {
 			continue
 		}
-		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven, part.undecoded > 0)
+		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven, part.hasIntegers)
 		hasSchemas = hasSchemas || (e.decodesMost() && !e.Doubtful)
 		if e.decodesMost() || e.Doubtful {
 			schemas = append(schemas, e.Schema)

@@ -37,7 +37,8 @@ const (
 
 // Profile summarizes sampled records. The zero value is empty.
 type Profile struct {
-	counts [capture.Parts][formats]int
+	counts  [capture.Parts][formats]int
+	endings [capture.Parts]capture.Endings
 	// ids holds the schema IDs of the values.
 	ids map[string]bool
 	// partitions holds the partition of each key. scattered says that a key was seen in two.
@@ -61,7 +62,8 @@ func (p *Profile) Add(r *capture.Record) {
 				p.ids[string(id)] = true
 			}
 		case id != nil:
-			// It may or may not have a schema, so it is no evidence.
+			// It may or may not have a schema, so it is no evidence of a format.
+			p.endings[part].Add(data)
 		case (trimmed[0] == '{' || trimmed[0] == '[') && json.Valid(trimmed):
 			p.counts[part][JSON]++
 		default:
@@ -81,11 +83,10 @@ func (p *Profile) Format(part capture.Part) (f Format, ok bool) {
 	return Format(slices.Index(p.counts[part][:], most)), most > 0
 }
 
-// HasSchemaIDs reports whether most keys or most values have a schema ID.
-func (p *Profile) HasSchemaIDs() bool {
-	keys, _ := p.Format(capture.Key)
-	values, _ := p.Format(capture.Value)
-	return keys == Registered || values == Registered
+// HasSchemaIDs reports whether most keys or most values seem to have a schema ID.
+func (p *Profile) HasSchemaIDs(part capture.Part) bool {
+	format, _ := p.Format(part)
+	return format == Registered || p.endings[part].LookEncoded()
 }
 
 // CheckFormat compares the most frequent formats, so that a flow can send some malformed records on purpose.
