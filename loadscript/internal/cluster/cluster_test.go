@@ -161,8 +161,10 @@ func TestKillAndLaunch(t *testing.T) {
 		if err := ask(t, addr); err != nil || c.Nodes()[0].PID == pid {
 			t.Errorf("after Launch: %v, pid %d as before", err, pid)
 		}
-		if err := c.Launch(t.Context(), addr); err == nil {
-			t.Error("a broker that runs was launched")
+		// The fault that stopped a broker can find that another has restarted it.
+		pid = c.Nodes()[0].PID
+		if err := c.Launch(t.Context(), addr); err != nil || c.Nodes()[0].PID != pid {
+			t.Errorf("Launch of a running broker: %v, pid %d instead of %d", err, c.Nodes()[0].PID, pid)
 		}
 	}
 	select {

@@ -39,14 +39,12 @@ func (c *Cluster) Shutdown(addr string) error {
 }
 
 // Launch restarts the broker at addr with the same address and data, and waits until it is ready. Like a process
-// supervisor, it keeps restarting a broker that exits on a full disk, until there is space or ctx ends.
+// supervisor, it keeps restarting a broker that exits on a full disk, until there is space or ctx ends. It only waits for a
+// broker that is running, because faults can overlap, and another may have restarted it.
 func (c *Cluster) Launch(ctx context.Context, addr string) error {
 	n, err := c.nodes.at(addr)
 	if err != nil {
 		return err
-	}
-	if p := n.process(); p.Running() {
-		return fmt.Errorf("cluster: %s on %s is already running", n.name, addr)
 	}
 	for {
 		err := c.launch(ctx, n)
@@ -65,9 +63,11 @@ const relaunchDelay = 500 * time.Millisecond
 func (c *Cluster) launch(ctx context.Context, n *node) error {
 	n.dataMu.Lock() // until it is ready, so that a late rollback does not fail this restart
 	defer n.dataMu.Unlock()
-	n.reopenLinks()
-	if err := c.spawn(n); err != nil {
-		return err
+	if !n.process().Running() {
+		n.reopenLinks()
+		if err := c.spawn(n); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Ready)
 	defer cancel()
