@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"go.starlark.net/starlark"
 
@@ -367,7 +366,7 @@ func sampleEncoding(c *call, param string, v plan.Value) *encoding {
 			n = i
 			break
 		}
-		if limit > 0 && i > 0 && source.Kind == plan.ValueSampled && time.Since(c.s.started) > c.s.opts.Timeout*3/4 {
+		if limit > 0 && i > 0 && source.Kind == plan.ValueSampled && c.s.watch.elapsed() > c.s.opts.Timeout*3/4 {
 			c.reject("pool", fmt.Sprintf("is too large for this schema: after %d values, the script was near its time limit", i), "", "")
 			return nil
 		}

@@ -30,7 +30,7 @@ type Options struct {
 	Settings []Setting          // command-line parameters, in order
 	Print    io.Writer          // output of print(); nil = discard
 	MaxSteps uint64             // per file; 0 = 10 million
-	Timeout  time.Duration      // for all files together; 0 = 10 s
+	Timeout  time.Duration      // on a Stopwatch, for all files together; 0 = 10 s
 	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
 	// Brokers is the cluster that the command will use unless the script names one. It fills an empty parameter "brokers".
@@ -85,7 +85,7 @@ func Load(ctx context.Context, opts Options) (*Script, error) {
 	if err != nil {
 		return &Script{}, err
 	}
-	deadline, cancel := context.WithTimeoutCause(ctx, opts.Timeout, ErrTimeout)
+	deadline, cancel := s.watch.WithLimit(ctx, opts.Timeout)
 	defer cancel()
 	s.env = s.predeclared()
 	src := newSource(opts.Path, text)

@@ -1,8 +1,6 @@
 package script
 
 import (
-	"time"
-
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -12,7 +10,7 @@ import (
 // session is one evaluation of one script. It is not safe for concurrent use.
 type session struct {
 	opts    Options
-	started time.Time
+	watch   Stopwatch
 	dir     scriptDir
 	sources sources
 	modules map[string]*module // by path relative to the script's directory
@@ -38,7 +36,7 @@ type session struct {
 }
 
 func newSession(opts Options, tables []*Builtin) *session {
-	s := &session{opts: opts, started: time.Now(), dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
+	s := &session{opts: opts, watch: StartStopwatch(), dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}},
 		modules: map[string]*module{}, tables: tables, streams: map[uint64]int{}, files: map[string]loadedFile{}, pooledLinks: map[int]plan.Pos{},
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
 	s.dir.allowed = opts.AllowRead

@@ -44,7 +44,7 @@ func (s *session) scan(name string, layout *inputfile.Layout) (source datafile.S
 		return source, summary, errUnscanned
 	}
 	if !known {
-		ctx, cancel := context.WithDeadlineCause(context.Background(), s.started.Add(s.opts.Timeout), ErrTimeout)
+		ctx, cancel := s.watch.WithLimit(context.Background(), s.opts.Timeout)
 		defer cancel()
 		summary = datafile.Scan(ctx, source, func(float64) {})
 	}

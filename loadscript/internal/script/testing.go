@@ -51,7 +51,7 @@ func RunTests(ctx context.Context, opts Options, pattern string) ([]TestResult, 
 	if err != nil {
 		return nil, err
 	}
-	deadline, cancel := context.WithTimeoutCause(ctx, s.opts.Timeout, ErrTimeout)
+	deadline, cancel := s.watch.WithLimit(ctx, s.opts.Timeout)
 	defer cancel()
 	s.env = s.predeclared()
 	src := newSource(opts.Path, text)

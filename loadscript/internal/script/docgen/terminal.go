@@ -327,7 +327,7 @@ Also allowed: if and for at the top level, reassigning a global, set(). Not avai
 exceptions, import, the clock, environment variables (use param()), the network, and files outside the script's
 directory. The same script and parameters therefore always give the same plan. A script is evaluated once, before
 the run starts, so it does not affect the measurement. It runs in a separate process that is limited to 512MiB
-of memory, 10 seconds and 10 million steps (--max-steps).
+of memory, 10 CPU seconds and 10 million steps (--max-steps).
 
 for and load are keywords and cannot be used as names; from is reserved, hence steps(from_ = …).
 

@@ -45,6 +45,10 @@ func readOne() error {
 	if err := limitSelf(req); err != nil {
 		return err
 	}
+	// Nothing interrupts a built-in, so the process must end. The limit lasts until it exits.
+	overdue, _ := script.StartStopwatch().WithLimit(context.Background(), req.Options.Timeout+childGrace)
+	context.AfterFunc(overdue, func() { os.Exit(exitTimeout) })
+
 	req.Options.Print, req.Options.OnStep = os.Stdout, (&tracer{page: trace}).step
 	var a response
 	if req.Tests.On {

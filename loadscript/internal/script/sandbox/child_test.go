@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -124,5 +125,22 @@ func TestReadPrintsToFile(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(f.Name()); string(text) != "x.star:1: hello\n" {
 		t.Errorf("%q", text)
+	}
+}
+
+// slowWriter keeps the child waiting, as a busy machine does.
+type slowWriter struct{ once sync.Once }
+
+func (w *slowWriter) Write(p []byte) (int, error) {
+	w.once.Do(func() { time.Sleep(childGrace + 1500*time.Millisecond) })
+	return len(p), nil
+}
+
+func TestWaitingDoesNotCountTowardsTheTimeLimit(t *testing.T) {
+	t.Parallel()
+	const fillsThePipe = "for i in range(300):\n    print('x' * 1000)\n"
+	opts := script.Options{Path: "x.star", Source: []byte(fillsThePipe + smokeExample), Print: &slowWriter{}, Timeout: time.Second}
+	if _, err := Read(t.Context(), opts); err != nil {
+		t.Error(err)
 	}
 }

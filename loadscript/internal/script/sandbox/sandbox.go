@@ -49,6 +49,7 @@ const (
 	responseBytes = 256 << 20 // exceeds the pools of any plan that fits the memory limit
 	crashBytes    = 64 << 10  // stderr kept from a crashed child
 	childGrace    = 2 * time.Second
+	exitTimeout   = 124 // the child's exit code if a built-in exceeds the time limit by childGrace
 )
 
 // request is the parent's message to the child.
@@ -119,10 +120,8 @@ func (w *resumedWriter) Write(p []byte) (int, error) {
 
 func runChild(ctx context.Context, opts script.Options, tests testMode) (*response, error) {
 	opts = opts.WithDefaults()
-	deadline, cancel := context.WithTimeout(ctx, opts.Timeout+childGrace)
-	defer cancel()
 	r := &child{opts: opts, tests: tests}
-	if err := r.start(deadline); ctx.Err() != nil {
+	if err := r.start(ctx); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	} else if err != nil {
 		return nil, fmt.Errorf("script: start sandbox process for %s: %w", opts.Path, err)
@@ -134,7 +133,7 @@ func runChild(ctx context.Context, opts script.Options, tests testMode) (*respon
 		return nil, context.Cause(ctx)
 	case err == nil:
 		return got, nil
-	case deadline.Err() != nil:
+	case r.cmd.ProcessState.ExitCode() == exitTimeout:
 		return nil, r.scriptError(script.ErrTimeout.Error(), "a script only describes the load; the engine generates the records")
 	}
 	return nil, r.explain(err)
