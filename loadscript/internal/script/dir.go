@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/streambus/streambus/scripts"
 )
@@ -22,8 +23,11 @@ type rootFS interface {
 // diskFS is a directory that symbolic links cannot escape.
 type diskFS struct{ *os.Root }
 
+// readNow opens a FIFO without waiting for a writer, so that the caller can refuse it.
+const readNow = os.O_RDONLY | syscall.O_NONBLOCK
+
 // Open opens a file in the directory.
-func (d diskFS) Open(name string) (fs.File, error) { return d.Root.Open(name) }
+func (d diskFS) Open(name string) (fs.File, error) { return d.OpenFile(name, readNow, 0) }
 
 // embeddedFS holds the scripts embedded in the program.
 type embeddedFS struct{}
@@ -71,7 +75,7 @@ func (h scriptDir) openData(name string) (fs.File, error) {
 	target := resolved(place)
 	switch {
 	case slices.ContainsFunc(h.allowed, func(allowed string) bool { return isUnder(target, allowed) }):
-		f, err = os.Open(target)
+		f, err = os.OpenFile(target, readNow, 0)
 	case !filepath.IsLocal(name) || !isUnder(target, h.dir):
 		return nil, fmt.Errorf("must be under the script's directory, unless you pass --allow-read %s", advisedDir(place, target))
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
@@ -18,7 +19,12 @@ func TestReplayIsRefusedWithAdvice(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "c"), []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if err := syscall.Mkfifo(filepath.Join(dir, "fifo"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for args, want := range map[string]string{
+		`replay("fifo")`: "is not a file",
+		`produce("t", value = gen.file("fifo")), rate = 5, duration = "1s"`: "is not a file",
 		`replay("../c")`:                                    "--allow-read",
 		`replay(".")`:                                       "is not a file",
 		`replay("c", to = "t")`:                             "give each one to send its destination",
