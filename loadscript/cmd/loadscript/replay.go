@@ -211,7 +211,9 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	}
 	replay.HasSchemas = len(m.Schemas) > 0
 	if !m.Registry && c.registry != nil {
-		err = c.assumeSchemas(ctx, flow, source)
+		if err := c.assumeSchemas(ctx, flow, source); err != nil {
+			return source, err
+		}
 	}
 
 	for _, p := range schema.ReplayedParts(flow) {
@@ -225,7 +227,7 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 		}
 	}
 	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
-	return source, err
+	return source, nil
 }
 
 // note adds a note for the terminal and for the report.

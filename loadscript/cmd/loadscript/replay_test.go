@@ -491,7 +491,7 @@ func TestDoubtfulKeysAreSearchedByTheirSchema(t *testing.T) {
 		}
 		return newTopicCluster(t, append(records, framed())...)
 	}
-	after(wideIntegers(0)...).expect(d.capture()+registry+" --mask value.id", plan.ExitPass, "omits 1 of 21 records.*key has a copy")
+	after(wideIntegers(0)...).expect(d.capture()+registry+" --mask value.id", plan.ExitConfig, "a masked number in 1 of 21 records")
 	mixed := after(slices.Repeat([]string{key[:5] + "\x00\x00\x87"}, 3)...)
 	mixed.expect(d.capture()+registry+" --mask value.id", plan.ExitPass, "omits 1 of 4 records.*key.id has a copy")
 	mixed.expect(d.capture()+registry, plan.ExitPass, doubt)
@@ -607,7 +607,7 @@ func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfTheyEndLikeThem(t *testin
 	stagingCluster(t, 1).expect(d.run(replay), plan.ExitPass, `schema\s+IDs\s+of\s+topic\s+t\s+were\s+not\s+checked`)
 
 	c = newTopicCluster(t, kgo.KeyStringRecord(encoded, `{"id":1}`), kgo.KeyStringRecord("k", `{"id":8193}`))
-	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, `the key equals an original of "value.id" in 1 of 2 records`)
+	c.expect(d.capture()+" --mask value.id", plan.ExitConfig, "a masked number in 1 of 2 records.*"+doubt)
 	c.expect(d.capture()+" --mask value.id --read-as t:key=schema", plan.ExitConfig, "1 binary key that masking cannot decode")
 	c.expect(d.capture()+" --mask value.id --read-as t:key=binary", plan.ExitPass, "")
 

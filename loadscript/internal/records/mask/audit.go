@@ -115,7 +115,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 		}
 	}
 	for _, m := range a.Maskers {
-		if err := m.checkEndings(); err != nil {
+		if err := m.checkIntegers(); err != nil {
 			return f, err
 		}
 		if m.skipped > 0 {
@@ -124,7 +124,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 		if m.unedited > 0 {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("fields leaves %d of %s unchanged, because %v", m.unedited, m.records(), m.whyUnedited))
 		}
-		found = slices.Concat(found, a.judgeCopies(m, &f), m.judgeUnlikelyCopies())
+		found = append(found, a.judgeCopies(m, &f)...)
 		if m.omittedTombstones > 0 {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("the omitted records of topic %s include %s, so a replay keeps what they deleted",
 				m.opts.Topic, text.Plural(m.omittedTombstones, "tombstone")))
@@ -240,21 +240,6 @@ func (a *Audit) judgeCopies(m *Masker, f *Findings) (found []copyFinding) {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %s keeps copies that may be coincidences: %s", m.opts.Topic, strings.Join(kept, ", ")))
 	}
 	a.reportOmissions(m, f, omissions...)
-	return found
-}
-
-// judgeUnlikelyCopies returns the keys or values that hold other records' originals if their format was misjudged, unless
-// chance explains that.
-func (m *Masker) judgeUnlikelyCopies() (found []copyFinding) {
-	for p := range capture.Parts {
-		at := m.places[p]
-		c := &at.unlikely
-		isFrequent := c.equal.n > 1 && 2*c.equal.n > c.read.n
-		if isFrequent || (c.equal.n > 0 && m.looksEncoded(p)) {
-			finding := fmt.Sprintf("read as Avro or as an integer, the %s equals an original of %q in %d of %s", at, c.rule.Name, c.equal.n, m.records())
-			found = append(found, copyFinding{finding, at, float64(c.equal.n) / float64(c.read.n), true})
-		}
-	}
 	return found
 }
 

@@ -387,19 +387,33 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 	}
 }
 
-// Schema 9 is unknown, and schema 14 decodes its key. Each key holds the number in the reading that masking does not choose.
-func TestEightBytesAreSearchedBothWays(t *testing.T) {
-	const integer = `{"a":1}|` + id + "\x09\x02\x02\x80"
-	for number, key := range map[string]string{"8193": "\x09\x82\x80\x01", "4839": "\x09\x02\xce\x4b", "234887169": "\x0e\x00\x18\x01"} {
-		own, other := `{"a":`+number+"}|"+id+key, `{"a":1}|`+id+key
-		if _, omitted, err := surveyed(masker(t, "value.a"), false, []string{other, own, integer}); err != nil || !slices.Equal(omitted, []int{1}) {
-			t.Errorf("%s: omitted %v; %v", number, omitted, err)
-		}
-		for integers, want := range map[int]string{1: `^refused: read as Avro .* 2 of 4 records .* --allow-copies "t:key"`, 7: `^warnings \[\]`} {
-			records := append(slices.Repeat([]string{integer}, integers), other, other, `{"a":`+number+"}")
-			if got := judged(masker(t, "value.a"), records); !regexp.MustCompile(want).MatchString(got) {
-				t.Errorf("%s beside %d integers: got %s", number, integers, got)
-			}
+func TestEightBytesWithASchemaAreAlsoSearchedAsAnInteger(t *testing.T) {
+	records := []string{`{"a":1}|` + id + "\x0e\x00\x18\x01", `{"a":234887169}|` + id + "\x0e\x00\x18\x02"}
+	if _, omitted, err := surveyed(masker(t, "value.a"), false, records); err != nil || !slices.Equal(omitted, []int{0}) {
+		t.Errorf("omitted %v; %v", omitted, err)
+	}
+}
+
+// Schema 9 is unknown. However many integers the topic has, one key that can hold an original raises the question.
+func TestEightBytesWithoutASchemaAreAlsoSearchedAsAvro(t *testing.T) {
+	const asks, kept = `^refused: if it is Avro, the key has a masked number in 1 of 22 .*--read-as t:key=binary`, `^warnings \[\]`
+	for name, c := range map[string]struct {
+		original, body, allowed string
+		format                  capture.Format
+		want                    string
+	}{
+		"a long":              {"8193", "\x82\x80\x01", "", "", asks},
+		"after a union index": {"4839", "\x02\xce\x4b", "", "", asks},
+		"another number":      {"8194", "\x82\x80\x01", "", "", kept},
+		"the key allowed":     {"8193", "\x82\x80\x01", "key", "", kept},
+		"declared integers":   {"8193", "\x82\x80\x01", "", capture.Binary, kept},
+		"a declared schema":   {"8193", "\x82\x80\x01", "", capture.WithSchema, "^refused: .* binary keys that masking cannot decode"},
+	} {
+		records := append(slices.Repeat([]string{`{"a":1}|` + id + "\x09\x02\x02\x80"}, 20), `{"a":1}|`+id+"\x09"+c.body, `{"a":`+c.original+"}")
+		o := masker(t, "value.a").opts
+		o.AllowCopies, o.Metadata.Parts[capture.Key].Format = strings.Fields(c.allowed), c.format
+		if got := judged(New(o), records); !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%s: got %s", name, got)
 		}
 	}
 }

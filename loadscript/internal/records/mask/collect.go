@@ -23,8 +23,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	}
 	if !isDocument {
 		m.collectRaw(r, p)
-		m.endings[p].Add(data)
-		m.left = appendAvroNumbers(m.left, data, root)
+		m.searchAsAvro(p, data)
 		return nil
 	}
 	// Data that may decode by chance is searched both ways.
@@ -33,7 +32,7 @@ func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState)
 	case c.isDoubtful(r):
 		m.collectRaw(r, p)
 	case capture.HasIDOrIsInteger(data):
-		m.left = append(m.left, field{at: root, text: decimal(data), unlikely: true})
+		m.left = append(m.left, field{at: root, text: decimal(data)})
 	}
 
 	for _, rule := range m.byPart[p] {

@@ -101,35 +101,15 @@ func (c *copies) frequency(at *place, rule *activeRule) string {
 	return ""
 }
 
-// unlikelyCopies counts the records with an unlikely reading of one place, and those in which it equals another record's
-// original. By chance, up to a quarter of all integers hold an Avro number that is a masked ID.
-type unlikelyCopies struct {
-	read, equal tally
-	rule        *activeRule
-}
-
-func (c *unlikelyCopies) add(record int64, found []original) {
-	for _, o := range found {
-		if c.equal.add(record, !o.rule.Edit) {
-			c.rule = o.rule
-		}
-	}
-}
-
 // findCopies searches the unmasked fields of a record for its originals and for those of the index.
 // It sets m.copied if the record must not be passed on, and fails if that copy also ends the pass.
 func (m *Masker) findCopies() error {
 	for _, f := range m.left {
 		f.at.records.add(m.record, f.kind != 0)
-		f.at.unlikely.read.add(m.record, f.unlikely)
 		if len(f.text) < minWholeCopy || f.kind == kindBoolean || f.at.allowsCopies {
 			continue
 		}
 		found, own := m.originalsIn(f.text)
-		if f.unlikely {
-			f.at.unlikely.add(m.record, found[own:])
-			found = found[:own]
-		}
 		for i, o := range found {
 			omits := !o.rule.Edit
 			m.count(f.at, &o, i < own)

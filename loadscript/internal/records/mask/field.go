@@ -3,13 +3,9 @@ package mask
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"regexp"
 	"slices"
-	"strconv"
 	"unicode"
-
-	"github.com/streambus/streambus/loadscript/internal/records/capture"
 )
 
 // kinds is a set of the kinds of data by which two fields of a schema can be told apart.
@@ -29,8 +25,6 @@ type field struct {
 	text []byte
 	// kind is the JSON type, which is never kindAddress. It is 0 for another encoding of a field.
 	kind kinds
-	// unlikely says that the data probably means something else, so that another record's original is no reason to omit it.
-	unlikely bool
 }
 
 // place is a path in the records of a topic, with what a survey has found there. The elements of an array share its path.
@@ -43,7 +37,6 @@ type place struct {
 	records      tally
 	copies       map[*activeRule]*copies
 	allowsCopies bool
-	unlikely     unlikelyCopies
 	// isRule says that a rule has the same topic and path, as one for the values of a map has for its keys.
 	isRule bool
 }
@@ -175,21 +168,6 @@ func appendRaw(list []field, data []byte, at *place) []field {
 		return append(list, field{at: at, text: decimal(data), kind: kindNumber})
 	}
 	return append(list, field{at: at, text: data, kind: kindText})
-}
-
-// appendAvroNumbers appends the numbers that an integer holds if it is really a schema ID and Avro. The three bytes after the ID
-// have no room for any other copy.
-func appendAvroNumbers(list []field, data []byte, at *place) []field {
-	if !capture.HasIDOrIsInteger(data) {
-		return list
-	}
-	for body := data[len(capture.SchemaID(data, nil)):]; ; {
-		number, size := binary.Varint(body)
-		if size <= 0 {
-			return list
-		}
-		list, body = append(list, field{at: at, text: strconv.AppendInt(nil, number, 10), unlikely: true}), body[size:]
-	}
 }
 
 var addressInText = regexp.MustCompile(`[\pL\pN._+-]+@[\pL\pN-]+(\.[\pL\pN-]+)*`)

@@ -65,8 +65,8 @@ type Masker struct {
 	positional [capture.Parts]kinds
 	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
 	undecodable [capture.Parts]int
-	// endings describes the keys and the values that were replaced or searched without a schema.
-	endings [capture.Parts]capture.Endings
+	// integers describes the keys and the values that were read as integers.
+	integers [capture.Parts]assumedIntegers
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -123,34 +123,6 @@ func New(o Options) *Masker {
 	}
 	m.byPart[capture.Value] = append(m.byPart[capture.Value], deferred...)
 	return m
-}
-
-// CheckDoubts fails if a rule changes a part whose format is in doubt, because the replacement must have the same format.
-func (m *Masker) CheckDoubts() error {
-	for p := range capture.Parts {
-		if len(m.byPart[p]) == 0 {
-			continue
-		}
-		if err := m.opts.Metadata.Doubt(m.opts.Topic, p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// looksEncoded reports whether the data of a part that a survey has read as integers more likely has an unknown schema.
-func (m *Masker) looksEncoded(p capture.Part) bool {
-	return m.endings[p].LookEncoded() && m.opts.Metadata.Parts[p].Format == ""
-}
-
-// checkEndings fails if a rule has replaced such data.
-func (m *Masker) checkEndings() error {
-	for p := range capture.Parts {
-		if len(m.byPart[p]) > 0 && m.looksEncoded(p) {
-			return capture.AskFormat(m.opts.Topic, p, "a schema ID")
-		}
-	}
-	return nil
 }
 
 // apply masks a record, which is then valid until the next call. After an error or a copy, the record has no content.
@@ -253,7 +225,7 @@ func (m *Masker) maskUndecodable(r *capture.Record, p capture.Part, reason error
 	whole := slices.IndexFunc(rules, (*activeRule).replacesWhole)
 	switch {
 	case whole >= 0 && !m.opts.Metadata.NeedsSchema(r, p):
-		m.endings[p].Add(*data)
+		m.integers[p].replaced.Add(*data)
 		*data, err = m.replaceRaw(rules[whole], *data)
 		return replacedWhole, err
 	case m.strict || slices.ContainsFunc(rules, func(r *activeRule) bool { return !r.Edit }):
