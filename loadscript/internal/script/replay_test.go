@@ -24,7 +24,8 @@ func TestReplayIsRefusedWithAdvice(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		`replay("fifo")`: "is not a file",
-		`produce("t", value = gen.file("fifo")), rate = 5, duration = "1s"`: "is not a file",
+		`produce("t", value = gen.file("fifo")), rate = 5, duration = "1s"`:   "is not a file",
+		`produce("t", value = gen.schema("fifo")), rate = 5, duration = "1s"`: "is not a file",
 		`replay("../c")`:                                    "--allow-read",
 		`replay(".")`:                                       "is not a file",
 		`replay("c", to = "t")`:                             "give each one to send its destination",

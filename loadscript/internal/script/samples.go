@@ -105,6 +105,9 @@ func (h scriptDir) content(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() // read-only
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, errors.New("is not a file")
+	}
 	return readBounded(f)
 }
 
