@@ -115,7 +115,7 @@ func (a *Audit) Judge() (f Findings, err error) {
 		}
 	}
 	for _, m := range a.Maskers {
-		if err := m.checkIntegers(); err != nil {
+		if err := m.checkFormats(); err != nil {
 			return f, err
 		}
 		if m.skipped > 0 {

@@ -389,8 +389,10 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 
 func TestEightBytesWithASchemaAreAlsoSearchedAsAnInteger(t *testing.T) {
 	records := []string{`{"a":1}|` + id + "\x0e\x00\x18\x01", `{"a":234887169}|` + id + "\x0e\x00\x18\x02"}
-	if _, omitted, err := surveyed(masker(t, "value.a"), false, records); err != nil || !slices.Equal(omitted, []int{0}) {
-		t.Errorf("omitted %v; %v", omitted, err)
+	for _, paths := range []string{"value.a", "value.a key.n"} {
+		if got := judged(masker(t, paths), records); !strings.HasPrefix(got, "refused: if it is an integer, the key has a masked number in 1 of 2") {
+			t.Errorf("%s: got %s", paths, got)
+		}
 	}
 }
 
@@ -414,6 +416,9 @@ func TestEightBytesWithoutASchemaAreAlsoSearchedAsAvro(t *testing.T) {
 		o.AllowCopies, o.Metadata.Parts[capture.Key].Format = strings.Fields(c.allowed), c.format
 		if got := judged(New(o), records); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s: got %s", name, got)
+		}
+		if got := judged(masker(t, "value.a key"), records); c.want == asks && !regexp.MustCompile(asks).MatchString(got) {
+			t.Errorf("%s, masked: got %s", name, got)
 		}
 	}
 }

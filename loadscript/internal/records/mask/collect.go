@@ -7,32 +7,33 @@ import (
 	"github.com/streambus/streambus/wire/schema"
 )
 
-// collectPart adds the unmasked fields of the key or the value to m.left.
-func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState) error {
+// collectPart adds the unmasked fields of the key or the value to m.left. original is that part before masking.
+func (m *Masker) collectPart(r *capture.Record, p capture.Part, state partState, original []byte) error {
 	data, c, root := *r.Data(p), m.codecs[p], m.places[p]
-	if len(data) == 0 || state == replacedWhole || (p == capture.Key && m.opts.DropsKey) {
+	if len(data) == 0 || (p == capture.Key && m.opts.DropsKey) {
 		return nil
 	}
 
 	// An edited part is encoded from its document. Any other keeps its bytes, which can hold more than a document shows.
-	isDocument := state == edited || c.Decode(r) == nil
+	isDocument := state == edited || (state == untouched && c.Decode(r) == nil)
+	isDoubtful := isDocument && state == untouched && c.isDoubtful(r)
+	if !isDoubtful {
+		m.searchOtherReading(p, original, isDocument)
+	}
+	if state == replacedWhole {
+		return nil
+	}
 	if m.hides && state == untouched {
 		if err := m.checkUndeclared(r, p); err != nil {
 			return err
 		}
 	}
-	if !isDocument {
-		m.collectRaw(r, p)
-		m.searchAsAvro(p, data)
-		return nil
-	}
 	// Data that may decode by chance is searched both ways.
-	switch {
-	case state != untouched:
-	case c.isDoubtful(r):
+	if !isDocument || isDoubtful {
 		m.collectRaw(r, p)
-	case capture.HasIDOrIsInteger(data):
-		m.left = append(m.left, field{at: root, text: decimal(data)})
+	}
+	if !isDocument {
+		return nil
 	}
 
 	for _, rule := range m.byPart[p] {

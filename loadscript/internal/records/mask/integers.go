@@ -9,12 +9,13 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
 )
 
-// assumedIntegers is the evidence that 8-byte data without a known schema has one after all.
-type assumedIntegers struct {
-	// replaced describes the data that a rule has replaced as a whole.
+// formatDoubt is the evidence that masking has taken 8-byte data with a schema for integers, or the reverse.
+type formatDoubt struct {
+	// replaced describes the data that a rule has replaced as integers.
 	replaced capture.Endings
-	// copies counts the unmasked data that holds a hidden original if it is Avro.
-	copies tally
+	// copies counts the data that holds a hidden original in its other reading, which is named.
+	copies  tally
+	reading string
 }
 
 // CheckDoubts fails if a rule changes a part whose format is in doubt, because the replacement must have the same format.
@@ -30,34 +31,46 @@ func (m *Masker) CheckDoubts() error {
 	return nil
 }
 
-// searchAsAvro searches the varints that an integer holds if it is really a schema ID and Avro. The three bytes after the ID
-// have no room for any other copy.
-func (m *Masker) searchAsAvro(p capture.Part, data []byte) {
+// searchOtherReading searches 8 bytes that begin like a schema ID as an integer if they are a document, and otherwise as Avro.
+func (m *Masker) searchOtherReading(p capture.Part, data []byte, isDocument bool) {
 	if !capture.HasIDOrIsInteger(data) || m.places[p].allowsCopies {
 		return
 	}
-	for body := data[len(capture.SchemaID(data, nil)):]; ; {
-		number, size := binary.Varint(body)
-		if size <= 0 {
-			return
+	reading, numbers := "an integer", [][]byte{decimal(data)}
+	if !isDocument {
+		reading, numbers = "Avro", varints(data[len(capture.SchemaID(data, nil)):])
+	}
+	for _, number := range numbers {
+		found, _ := m.originalsIn(number)
+		if slices.ContainsFunc(found, func(o original) bool { return !o.rule.Edit }) {
+			m.doubts[p].copies.add(m.record, true)
+			m.doubts[p].reading = reading
 		}
-		found, _ := m.originalsIn(strconv.AppendInt(nil, number, 10))
-		m.integers[p].copies.add(m.record, slices.ContainsFunc(found, func(o original) bool { return !o.rule.Edit }))
-		body = body[size:]
 	}
 }
 
-// checkIntegers fails after a survey if it matters whether such data has a schema, and the user has not said so. It omits no
-// record, because up to a quarter of all integers hold a masked ID by chance.
-func (m *Masker) checkIntegers() error {
+// varints returns Avro's numbers as text. The three bytes after a schema ID have no room for any other copy.
+func varints(body []byte) (numbers [][]byte) {
+	for {
+		number, size := binary.Varint(body)
+		if size <= 0 {
+			return numbers
+		}
+		numbers, body = append(numbers, strconv.AppendInt(nil, number, 10)), body[size:]
+	}
+}
+
+// checkFormats fails after a survey if such data may be misread, and the user has not declared its format. Omitting those
+// records instead would lose many, because up to a quarter of all integers hold a masked ID by chance.
+func (m *Masker) checkFormats() error {
 	for p := range capture.Parts {
-		switch assumed := &m.integers[p]; {
+		question := capture.AskFormat(m.opts.Topic, p, "a schema ID")
+		switch doubt := &m.doubts[p]; {
 		case m.opts.Metadata.Parts[p].Format != "":
-		case assumed.replaced.LookEncoded():
-			return capture.AskFormat(m.opts.Topic, p, "a schema ID")
-		case assumed.copies.n > 0:
-			return fmt.Errorf("if it is Avro, the %s has a masked number in %d of %s; %w",
-				p, assumed.copies.n, m.records(), capture.AskFormat(m.opts.Topic, p, "a schema ID"))
+		case doubt.replaced.LookEncoded():
+			return question
+		case doubt.copies.n > 0:
+			return fmt.Errorf("if it is %s, the %s has a masked number in %d of %s; %w", doubt.reading, p, doubt.copies.n, m.records(), question)
 		}
 	}
 	return nil

@@ -65,8 +65,7 @@ type Masker struct {
 	positional [capture.Parts]kinds
 	// undecodable counts the keys and the values without a mask that are binary data without a schema that decodes them.
 	undecodable [capture.Parts]int
-	// integers describes the keys and the values that were read as integers.
-	integers [capture.Parts]assumedIntegers
+	doubts      [capture.Parts]formatDoubt
 	// unedited counts the values that keep their fields because they cannot be decoded, and whyUnedited is the first reason.
 	unedited    int
 	whyUnedited error
@@ -144,6 +143,7 @@ func (m *Masker) apply(r *capture.Record) error {
 
 func (m *Masker) mask(r *capture.Record) (err error) {
 	var states [capture.Parts]partState
+	unmasked := *r
 	for p := range capture.Parts {
 		if states[p], err = m.maskPart(r, p); err != nil {
 			return err
@@ -167,7 +167,7 @@ func (m *Masker) mask(r *capture.Record) (err error) {
 		return errors.New("it has too many masked fields to search it for their copies: --allow-copies PATH omits that search")
 	}
 	for p := range capture.Parts {
-		if err := m.collectPart(r, p, states[p]); err != nil {
+		if err := m.collectPart(r, p, states[p], *unmasked.Data(p)); err != nil {
 			return err
 		}
 	}
@@ -225,7 +225,7 @@ func (m *Masker) maskUndecodable(r *capture.Record, p capture.Part, reason error
 	whole := slices.IndexFunc(rules, (*activeRule).replacesWhole)
 	switch {
 	case whole >= 0 && !m.opts.Metadata.NeedsSchema(r, p):
-		m.integers[p].replaced.Add(*data)
+		m.doubts[p].replaced.Add(*data)
 		*data, err = m.replaceRaw(rules[whole], *data)
 		return replacedWhole, err
 	case m.strict || slices.ContainsFunc(rules, func(r *activeRule) bool { return !r.Edit }):
