@@ -78,14 +78,14 @@ QUICK    = RAPID_CHECKS=$(or $(RAPID_CHECKS),25) $(TESTED) -short $(if $(UNCACHE
 
 .PHONY: test
 ifdef E2E
-# One run compiles and links each package's tests once. The programs would inherit GOGC, so it stays unset.
+# One run compiles and links each package's tests once.
 test: test-programs
 test: export TEST_BIN := $(CURDIR)/bin
 test: TEST += -tags $(TAGS),e2e
-else
-# Linking and running the test binaries takes a tenth less CPU time with fewer garbage collections.
-test: export GOGC ?= 400
 endif
+# The go command, the linters and the test binaries take a tenth less CPU time with fewer garbage collections. tools/testenv
+# keeps the programs under test from inheriting that.
+test test-clients-once lint: export GOGC ?= 400
 test: WIDE = -p $(shell expr $(CORES) + 2)
 test: ## in-process tests, which need nothing but Go; FULL=1 adds the slow and real-time ones, and ignores Go's test cache; E2E=1 adds make test-e2e to that; PACKAGES=./... STRICT=1
 	@$(if $(FULL)$(E2E)$(STRICT)$(TEST_NIGHTLY),$(TESTED) $(TEST),$(QUICK)) $(or $(PACKAGES),./...)
@@ -312,7 +312,7 @@ lint: ## gofmt, go vet and staticcheck, tagged tests included; rejects side effe
 	$(GO) vet -C bench/peers -tags $(TAGS),e2e ./...
 	$(GO) vet -C tools/dev ./...
 	$(GO) vet -tags= ./engine/internal/uring
-	GOGC=400 GOMEMLIMIT=4GiB $(TOOL) honnef.co/go/tools/cmd/staticcheck -tags $(TAGS),e2e,clients,platforms ./...
+	GOMEMLIMIT=4GiB $(TOOL) honnef.co/go/tools/cmd/staticcheck -tags $(TAGS),e2e,clients,platforms ./...
 
 ##@ More checks and generated files
 # Each directory is checked by itself, because their files share names.

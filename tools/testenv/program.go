@@ -9,6 +9,13 @@ import (
 	"testing"
 )
 
+// The Makefile sets GOGC for the test binary, whose runtime has read it by now. The programs must run as they do for users.
+func init() {
+	if os.Getenv("TEST_BIN") != "" {
+		_ = os.Unsetenv("GOGC") // The name is valid.
+	}
+}
+
 // Root returns the module's root directory.
 var Root = sync.OnceValue(func() string {
 	dir, err := os.Getwd()
