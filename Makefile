@@ -129,13 +129,13 @@ RACED = $(or $(PACKAGES),$(if $(TEST_NIGHTLY),./...,$(CONCURRENT)))
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
 test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
-test-race: ## the in-process tests of the concurrent packages under the race detector; TEST_NIGHTLY=1 for all; PACKAGES=
-	$(TESTED) -race -short $(TEST) $(RACED)
+test-race: ## the in-process tests of the concurrent packages under the race detector; TEST_NIGHTLY=1 for all; PACKAGES= RACE_FLAGS=
+	$(TESTED) -race $(RACE_FLAGS) -short $(TEST) $(RACED)
 
 # This fills the build cache for test-race, so that .ci/run can compile while other tests wait.
 .PHONY: compile-race
 compile-race:
-	@$(GO) list -race -export -deps -test $(RACED) >/dev/null
+	@$(GO) list -race $(RACE_FLAGS) -export -deps -test $(RACED) >/dev/null
 
 .PHONY: test-nightly
 test-nightly: export TEST_NIGHTLY := 1
