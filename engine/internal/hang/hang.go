@@ -10,8 +10,9 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/streambus/streambus/internal/cputime"
 )
 
 // Runner is a testing.M.
@@ -83,18 +84,9 @@ func demandOf(process string) (total time.Duration) {
 // and stands still in a synctest bubble.
 func Until(cond func() bool) {
 	const timeout = 2 * time.Minute
-	for begun := cpuTime(); !cond(); runtime.Gosched() {
-		if cpuTime()-begun > timeout {
+	for begun := cputime.Used(); !cond(); runtime.Gosched() {
+		if cputime.Used()-begun > timeout {
 			abort("the tests hang: the awaited condition never became true")
 		}
 	}
-}
-
-// cpuTime returns the CPU time that this process has used.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err) // cannot fail with these arguments
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

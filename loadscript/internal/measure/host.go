@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/streambus/streambus/internal/cputime"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -54,7 +55,8 @@ func (p *process) sample(pid int) usage {
 	}
 	p.last = time.Time{} // until this sample succeeds
 	if p.proc == nil {
-		if cpu, ok := ownCPU(); ok && pid == os.Getpid() { // without procfs, only our own CPU time is available
+		if pid == os.Getpid() { // without procfs, only our own CPU time is available
+			cpu := cputime.Used().Seconds()
 			if !fresh {
 				u.cpu = (cpu - p.cpu) / width
 			}

@@ -24,6 +24,3 @@ func machine() (kernel, cpu string, memory int64) {
 	}
 	return kernel, cpu, memory
 }
-
-// ownCPU is needed only on systems without procfs.
-func ownCPU() (seconds float64, ok bool) { return 0, false }

@@ -5,7 +5,6 @@ package measure
 import (
 	"encoding/binary"
 	"syscall"
-	"time"
 )
 
 // machine returns the kernel version, the CPU model and the memory size, or zero values where unknown.
@@ -16,13 +15,4 @@ func machine() (kernel, cpu string, memory int64) {
 	raw, _ := syscall.Sysctl("hw.memsize") // a binary number, from which Sysctl strips a trailing zero byte
 	copy(size[:], raw)
 	return kernel, cpu, int64(binary.LittleEndian.Uint64(size[:]))
-}
-
-// ownCPU returns the CPU time that this process has used.
-func ownCPU() (seconds float64, ok bool) {
-	var use syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
-		return 0, false
-	}
-	return (time.Duration(use.Utime.Nano()) + time.Duration(use.Stime.Nano())).Seconds(), true
 }

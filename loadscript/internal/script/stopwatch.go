@@ -2,9 +2,9 @@ package script
 
 import (
 	"context"
-	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/internal/cputime"
 	"github.com/streambus/streambus/loadscript/internal/plan/pace"
 )
 
@@ -15,16 +15,10 @@ type Stopwatch struct {
 }
 
 // StartStopwatch returns a running stopwatch.
-func StartStopwatch() Stopwatch { return Stopwatch{time.Now(), processCPU()} }
-
-func processCPU() time.Duration {
-	var use syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &use) // The arguments are valid.
-	return time.Duration(use.Utime.Nano() + use.Stime.Nano())
-}
+func StartStopwatch() Stopwatch { return Stopwatch{time.Now(), cputime.Used()} }
 
 // elapsed returns the process's CPU time, or the real time if that is less, as with several busy threads.
-func (w Stopwatch) elapsed() time.Duration { return min(time.Since(w.started), processCPU()-w.cpu) }
+func (w Stopwatch) elapsed() time.Duration { return min(time.Since(w.started), cputime.Used()-w.cpu) }
 
 // WithLimit returns a context that ends with the cause ErrTimeout when the stopwatch reaches the limit.
 func (w Stopwatch) WithLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
