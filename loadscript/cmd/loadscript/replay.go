@@ -209,6 +209,11 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	if err := m.Declare(replay.Topic, c.declared); err != nil {
 		return source, err
 	}
+	if m.Registry && !m.Judged {
+		if err := c.catalog(ctx, flow, source, schema.Recatalog(replay.Topic, *m)); err != nil {
+			return source, err
+		}
+	}
 	replay.HasSchemas = len(m.Schemas) > 0
 	if !m.Registry && c.registry != nil {
 		if err := c.assumeSchemas(ctx, flow, source); err != nil {
@@ -218,6 +223,7 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 
 	for _, p := range schema.ReplayedParts(flow) {
 		replay.Binary[p] = m.Parts[p].Format == capture.Binary
+		replay.KnownIntegers[p] = m.Registry || (p == capture.Key && replay.MaskedKeys)
 		doubt := m.Doubt(replay.Topic, p)
 		if doubt != nil {
 			c.notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: "for a replay to another registry, " + doubt.Error()})
@@ -253,21 +259,29 @@ func (c *replayCheck) each(ctx context.Context, flow *plan.Produce, source dataf
 	return nil
 }
 
-// assumeSchemas gives a capture without schemas those that its IDs have in the run's registry, as far as they fit.
-func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, source datafile.Source) error {
-	m := &source.Selection.Metadata
-	catalog := c.registry.Catalog(flow.Replay.Topic, *m)
+// catalog adds the records of a flow to a catalog, whose metadata then replaces that of the source.
+func (c *replayCheck) catalog(ctx context.Context, flow *plan.Produce, source datafile.Source, catalog *schema.Catalog) error {
 	err := c.each(ctx, flow, source, func(r *capture.Record) error {
 		if flow.Key.Kind != "captured" {
 			r.Key = nil
 		}
 		catalog.Add(ctx, r)
-		if err := catalog.Err(); err != nil {
-			return usagef("--schema-registry: %v", err)
-		}
-		return nil
+		return catalog.Err()
 	})
-	*m = catalog.Metadata()
+	source.Selection.Metadata = catalog.Metadata()
+	return err
+}
+
+// assumeSchemas gives a capture without schemas those that its IDs have in the run's registry, as far as they fit.
+func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, source datafile.Source) error {
+	m := &source.Selection.Metadata
+	catalog := c.registry.Catalog(flow.Replay.Topic, *m)
+	switch err := c.catalog(ctx, flow, source, catalog); {
+	case catalog.Err() != nil:
+		return usagef("--schema-registry: %v", catalog.Err())
+	case err != nil:
+		return err
+	}
 
 	// The replay keeps the IDs in any case, so integers that begin like unknown or other topics' IDs are no reason to stop.
 	for p := range capture.Parts {
@@ -283,7 +297,7 @@ func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, sou
 	if len(m.Schemas) > 0 {
 		c.note(flow, fmt.Sprintf("the capture has no schemas of topic %s, so its IDs are taken to be those of --schema-registry", flow.Replay.Topic))
 	}
-	return err
+	return nil
 }
 
 // applyMasks gives all records of a flow to an audit, and counts those that it keeps.

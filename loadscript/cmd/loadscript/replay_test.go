@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/records/capture"
 	"github.com/streambus/streambus/loadscript/internal/records/gen"
 	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire/client/registryclient"
@@ -420,6 +421,14 @@ func wideIntegers(second byte) (keys []string) {
 	return keys
 }
 
+// avroLongs returns consecutive numbers with schema ID 1, which take 8 bytes each.
+func avroLongs(n int64) (keys []string) {
+	for i := range n {
+		keys = append(keys, string(binary.AppendVarint(avroData(1), 10_000+i)))
+	}
+	return keys
+}
+
 // Each case has 64-bit integers as keys, of which some begin like schema ID 1 and decode with that schema.
 func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 	t.Parallel()
@@ -433,6 +442,7 @@ func TestIntegerKeysAreNotTakenForThoseOfASchema(t *testing.T) {
 		"few decode":              {"M", []uint64{malformed, malformed + 1, declared}},
 		"one key, unknown field":  {"u-key", []uint64{undeclared, undeclared}},
 		"the topic's old subject": {"t-key", []uint64{declared, 7001, 7002}},
+		"all fit the old subject": {"t-key", []uint64{declared, declared + 1, declared + 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -509,8 +519,9 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 		// answer is the format without which the replay is refused.
 		answer string
 	}{
-		"8 bytes in their own topic":    {"t-key", nil, []string{large}, ""},
-		"8 bytes in a mirrored topic":   {"origin-key", nil, []string{large}, "schema"},
+		"8 bytes in their own topic":    {"t-key", nil, avroLongs(8), ""},
+		"too few of them":               {"t-key", nil, slices.Repeat(avroLongs(7), 3), "schema"},
+		"8 bytes in a mirrored topic":   {"origin-key", nil, avroLongs(8), "schema"},
 		"12 bytes in a mirrored topic":  {"origin-key", nil, []string{twelve}, ""},
 		"several sizes":                 {"origin-key", nil, append(slices.Repeat([]string{large}, 120), small), ""},
 		"an integer with the ID":        {"t-key", []string{integer}, []string{large, large}, "schema"},
@@ -525,10 +536,6 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			want := slices.Clone(c.integers)
-			for _, key := range c.framed {
-				want = append(want, key[:4]+"\x02"+key[5:])
-			}
 			staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
 			source := listRegistry(t, registered{Subject: c.subject, Schema: `"long"`})
 			newTopicCluster(t, keyed(slices.Concat(c.integers, c.framed)...)...).expect(d.capture()+source, plan.ExitPass, "")
@@ -539,10 +546,84 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 				replay += " --read-as t:key=" + c.answer
 			}
 			staging.expect(replay, plan.ExitPass, "")
-			if got := staging.records(); !slices.EqualFunc(got, want, func(r *kgo.Record, key string) bool { return string(r.Key) == key }) {
-				t.Errorf("got %+v", got)
-			}
+			staging.expectKeys(c.integers, c.framed)
 		})
+	}
+}
+
+func TestASubjectThatAcceptsAnyBytesConfirmsNoKeys(t *testing.T) {
+	t.Parallel()
+	source := listRegistry(t, registered{Subject: "t-key", Schema: `{"type":"fixed","name":"F","size":3}`})
+	newTopicCluster(t, keyed(avroLongs(100)...)...).expect(replayDir{t, t.TempDir()}.capture()+source, plan.ExitPass, doubt)
+}
+
+// Release 0.9 stored each schema that decoded its samples, and no judgment of it.
+func TestTheSchemasOfAnOldCaptureAreJudgedAtTheReplay(t *testing.T) {
+	t.Parallel()
+	const small, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x00\x00\x87"
+	for name, c := range map[string]struct {
+		subject          string
+		integers, framed []string
+		doubtful         bool
+	}{
+		"integers that decode": {"u-key", avroLongs(20), nil, true},
+		"a stale subject":      {"t-key", append(avroLongs(20), integer), nil, true},
+		"both":                 {"t-key", append(avroLongs(1), integer), []string{small}, true},
+		"8 bytes":              {"t-key", nil, avroLongs(20), false},
+		"a mirrored topic":     {"u-key", nil, append(avroLongs(1), small), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stored := capture.Schema{ID: avroData(1), Inline: true, Subjects: map[string]int{c.subject: 1}, Definition: registered{Schema: `"long"`}}
+			staging, d := stagingCluster(t, 1), replayDir{t, t.TempDir()}
+			d.writeCapture(capture.Metadata{Registry: true, Schemas: []capture.Schema{stored}}, slices.Concat(c.integers, c.framed))
+
+			replay := d.run(`replay("c", speed = "max")`) + listRegistry(t, avroRecord("other", "O")) + " --register-schemas"
+			if c.doubtful {
+				staging.expect(replay, plan.ExitConfig, doubt)
+				replay += " --read-as t:key=binary"
+			}
+			staging.expect(replay, plan.ExitPass, "")
+			staging.expectKeys(c.integers, c.framed)
+		})
+	}
+}
+
+// writeCapture writes the capture "c", whose topic t has the given keys.
+func (d replayDir) writeCapture(m capture.Metadata, keys []string) {
+	var file strings.Builder
+	w, err := capture.NewWriter(&file, capture.Source{ClusterID: "production", Partitions: map[string]int32{"t": 1}})
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	for i, key := range keys {
+		err = errors.Join(err, w.Write(&capture.Record{Topic: []byte("t"), Offset: int64(i), Timestamp: 1, Key: []byte(key), Value: []byte("v")}))
+	}
+	if err := errors.Join(err, w.Close(map[string]capture.Metadata{"t": m})); err != nil {
+		d.t.Fatal(err)
+	}
+	d.write("c", file.String())
+}
+
+// expectKeys checks that the topic has the integers unchanged, and then the framed keys with schema ID 2.
+func (c topicCluster) expectKeys(integers, framed []string) {
+	c.t.Helper()
+	want := slices.Clone(integers)
+	for _, key := range framed {
+		want = append(want, key[:4]+"\x02"+key[5:])
+	}
+	if got := c.records(); !slices.EqualFunc(got, want, func(r *kgo.Record, key string) bool { return string(r.Key) == key }) {
+		c.t.Errorf("got %+v, want the keys %q", got, want)
+	}
+}
+
+func TestDeclaringIntegersDoesNotExcuseOtherUnknownIDs(t *testing.T) {
+	t.Parallel()
+	c, d := newTopicCluster(t, keyed(string(avroData(7, "a")))...), replayDir{t, t.TempDir()}
+	const asBinary, refusal = " --read-as t:key=binary", "lacks or denies the schema IDs of 1 of 1 keys"
+	for _, flags := range [][2]string{{asBinary, ""}, {"", asBinary}} {
+		c.expect(d.capture()+listRegistry(t)+flags[0], plan.ExitPass, refusal)
+		stagingCluster(t, 1).expect(d.run(`replay("c")`)+listRegistry(t)+flags[1], plan.ExitConfig, refusal)
 	}
 }
 
@@ -587,7 +668,7 @@ func TestIDsThatWereNotLookedUpStayOnTheirCluster(t *testing.T) {
 	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitConfig, "lacks or cannot decode many IDs of the keys")
 }
 
-func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfTheyEndLikeThem(t *testing.T) {
+func TestEightBytesWithoutAKnownSchemaAreNotTakenForIntegers(t *testing.T) {
 	t.Parallel()
 	const encoded, integer, small = "\x00\x00\x00\x00\x02\x82\x80\x01", "\x00\x00\x00\x00\x02\x82\x80\x81", "\x00\x00\x00\x00\x00\x00\x00"
 	const replay = `replay("c", speed = "max")`
@@ -611,18 +692,35 @@ func TestEightBytesWithoutAKnownSchemaAreIntegersOnlyIfTheyEndLikeThem(t *testin
 	c.expect(d.capture()+" --mask value.id --read-as t:key=schema", plan.ExitConfig, "1 binary key that masking cannot decode")
 	c.expect(d.capture()+" --mask value.id --read-as t:key=binary", plan.ExitPass, "")
 
-	c = newTopicCluster(t, keyed(encoded, integer)...)
-	c.expect(d.capture()+" --mask key", plan.ExitPass, "")
+	// Integers can outnumber the keys with a schema.
+	const unchecked = `(?s)IDs.*were\s+not\s+checked`
+	c = newTopicCluster(t, keyed(encoded, integer, integer)...)
+	c.expect(d.capture()+" --mask key", plan.ExitConfig, doubt)
 	c.expect(d.capture(), plan.ExitPass, "")
-	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitPass, "")
+	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitPass, unchecked+`.*--read-as\s+t:key=binary`)
+	quiet := func(args, flags string) {
+		t.Helper()
+		out := stagingCluster(t, 1).expect(d.run(args)+flags, plan.ExitPass, "")
+		if regexp.MustCompile(unchecked).MatchString(out) {
+			t.Errorf("%s%s warns:\n%s", args, flags, out)
+		}
+	}
+	quiet(replay, " --read-as t:key=binary")
+	c.expect(d.capture()+lacking, plan.ExitPass, "")
+	quiet(replay, "")
 
 	// The pseudonyms of small integers begin like many IDs.
 	var keys []string
 	for i := range byte(100) {
 		keys = append(keys, small+string([]byte{i}))
 	}
-	newTopicCluster(t, keyed(keys...)...).expect(d.capture()+foreign+" --mask key", plan.ExitPass, "")
-	stagingCluster(t, 1).expect(d.run(replay)+lacking, plan.ExitPass, "")
+	c = newTopicCluster(t, keyed(keys...)...)
+	c.expect(d.capture()+foreign+" --mask key", plan.ExitPass, "")
+	quiet(replay, lacking)
+	c.expect(d.capture()+" --mask key", plan.ExitPass, "")
+	quiet(replay, "")
+	c.expect(d.capture(), plan.ExitPass, "")
+	quiet(`replay("c", speed = "max", mask = ["key"])`, "")
 }
 
 func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {

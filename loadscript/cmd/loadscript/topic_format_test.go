@@ -58,7 +58,7 @@ func (c topicCluster) records() (list []*kgo.Record) {
 }
 
 // expect runs a command line, in which BROKER is the cluster, and checks its exit code and that its output matches.
-func (c topicCluster) expect(line string, want plan.ExitCode, pattern string) {
+func (c topicCluster) expect(line string, want plan.ExitCode, pattern string) (said string) {
 	c.t.Helper()
 	var out, errs bytes.Buffer
 	code := execute(c.t.Context(), strings.Fields(strings.ReplaceAll(line, "BROKER", c.ListenAddrs()[0])), &out, &errs)
@@ -66,9 +66,11 @@ func (c topicCluster) expect(line string, want plan.ExitCode, pattern string) {
 		// A busy machine makes a run invalid.
 		code = plan.ExitPass
 	}
-	if said := out.String() + errs.String(); code != want || !regexp.MustCompile(pattern).MatchString(said) {
+	said = out.String() + errs.String()
+	if code != want || !regexp.MustCompile(pattern).MatchString(said) {
 		c.t.Fatalf("%s: exit code %d, want %d and %q:\n%s", line, code, want, pattern, said)
 	}
+	return said
 }
 
 func formatRegistry(t *testing.T) string {

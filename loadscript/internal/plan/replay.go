@@ -27,6 +27,8 @@ type Replay struct {
 	AtLeast    bool `json:"at_least,omitempty"`
 	// ByKey says that a record's key chooses its partition. Otherwise the record keeps its partition.
 	ByKey bool `json:"by_key,omitempty"`
+	// MaskedKeys says that the capture or the replay masks the keys.
+	MaskedKeys bool `json:"masked_keys,omitempty"`
 	// Speed is the multiple of the recorded pace, or 0 if the scenario's load sets the pace.
 	Speed float64 `json:"speed,omitempty"`
 	// Once says that the flow sends each record once in a closed model.
@@ -69,6 +71,8 @@ type Replay struct {
 	SchemaDependent string `json:"-"`
 	// Binary marks the keys and the values if the user has declared them to be integers.
 	Binary [2]bool `json:"-"`
+	// KnownIntegers marks them if their 8-byte data without a schema has no ID, as the capture's registry or masking has shown.
+	KnownIntegers [2]bool `json:"-"`
 	// Doubt says that the flow sends data unchanged that can have schema IDs which the capture lacks. It is nil otherwise.
 	Doubt error `json:"-"`
 	// Notes go into the report.

@@ -151,10 +151,11 @@ func buildReplay(c *call) (any, error) {
 		p := c.producer()
 		p.Topic, p.Replay = targets[name].Topic, replaySettings(c, index, name, targets[name].Name)
 		p.Weight, p.Replay.Index, p.Replay.Subject = arg[float64](c, "weight"), len(f.replays), schema.Path
+		p.Replay.MaskedKeys = index.Metadata[name].MaskedKeys || mask.ChangesKeys(rules, name)
 		if c.has("partitioner") {
 			p.Replay.ByKey = !p.Replay.KeepPartitions
 		} else {
-			p.Replay.ByKey = c.has("key") || index.Metadata[name].MaskedKeys || mask.ChangesKeys(rules, name)
+			p.Replay.ByKey = c.has("key") || p.Replay.MaskedKeys
 		}
 		fallBack(c, "compression", &p.Compression, index.Metadata[name].Codec)
 		if !targets[name].described {

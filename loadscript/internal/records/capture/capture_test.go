@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -226,15 +225,6 @@ func TestRoundIntegersDoNotLookEncoded(t *testing.T) {
 	}
 	if !days.AreIntegers() || !avro.LookEncoded() {
 		t.Errorf("got %+v and %+v", days, avro)
-	}
-}
-
-// Release 0.9 did not say whether a schema is proven.
-func TestDeclaringIntegersRemovesOnlyTheSchemasThatCanBeTheirs(t *testing.T) {
-	kept := []Schema{{Part: Key, Inline: true, Proven: true}, {Part: Key}, {Part: Value, Inline: true}}
-	m := Metadata{Schemas: append([]Schema{{Part: Key, Inline: true}}, kept...)}
-	if err := m.Declare("t", []Declaration{{"t", Key, Binary}, {"u", Value, Binary}}); err != nil || !reflect.DeepEqual(m.Schemas, kept) {
-		t.Errorf("got %+v, %v", m.Schemas, err)
 	}
 }
 

@@ -49,40 +49,20 @@ func ParseDeclarations(texts, topics []string) (list []Declaration, err error) {
 	return list, nil
 }
 
-// Declare sets the formats of a topic. It fails for one that contradicts the format with which the topic was captured.
+// Declare sets the formats of a topic, whose schemas must then be judged again. It fails for one that contradicts the format
+// with which the topic was captured.
 func (m *Metadata) Declare(topic string, list []Declaration) error {
 	for _, d := range list {
 		part := &m.Parts[d.Part]
 		switch {
-		case d.Topic != topic:
-			continue
-		case part.Format != "" && part.Format != d.Format:
+		case d.Topic != topic || part.Format == d.Format:
+		case part.Format != "":
 			return fmt.Errorf("the capture was made with %s: capture again with %s", Declaration{topic, d.Part, part.Format}.Flag(), d.Flag())
+		default:
+			part.Format, m.Judged = d.Format, false
 		}
-		part.Format = d.Format
 	}
-	m.ApplyFormats()
 	return nil
-}
-
-// ApplyFormats removes the doubts that the declared formats settle, and what follows from a reading that they exclude.
-func (m *Metadata) ApplyFormats() {
-	for p := range Parts {
-		part := &m.Parts[p]
-		switch {
-		case part.Format == "":
-			continue
-		case part.Format == Binary:
-			part.Unresolved = ""
-			m.Schemas = slices.DeleteFunc(m.Schemas, func(s Schema) bool { return s.Part == p && s.Inline && !s.Proven })
-		case part.Unchecked:
-			part.Unresolved = fmt.Sprintf("the registry lacks or cannot decode many IDs of the %ss", p)
-		}
-		part.Unchecked = false
-		for i := range m.Schemas {
-			m.Schemas[i].Doubtful = m.Schemas[i].Doubtful && m.Schemas[i].Part != p
-		}
-	}
 }
 
 // IsBinary reports whether the user has declared that a record's part has no schema ID.

@@ -25,6 +25,8 @@ type Metadata struct {
 	Registry bool                `json:"registry,omitempty"`
 	Schemas  []Schema            `json:"schemas,omitempty"`
 	Parts    [Parts]PartMetadata `json:"parts,omitzero"`
+	// Judged says that Schemas and Parts tell what is proven and what is in doubt. Those of release 0.9 do not.
+	Judged bool `json:"judged,omitempty"`
 }
 
 // PartMetadata says how far the schemas cover the keys or the values.

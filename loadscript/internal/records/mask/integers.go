@@ -11,8 +11,8 @@ import (
 
 // formatDoubt is the evidence that masking has taken 8-byte data with a schema for integers, or the reverse.
 type formatDoubt struct {
-	// replaced describes the data that a rule has replaced as integers.
-	replaced capture.Endings
+	// replacedID says that a rule has replaced data as an integer that also begins like a schema ID.
+	replacedID bool
 	// copies counts the data that holds a hidden original in its other reading, which is named.
 	copies  tally
 	reading string
@@ -33,7 +33,7 @@ func (m *Masker) CheckDoubts() error {
 
 // searchOtherReading searches 8 bytes that begin like a schema ID as an integer if they are a document, and otherwise as Avro.
 func (m *Masker) searchOtherReading(p capture.Part, data []byte, isDocument bool) {
-	if !capture.HasIDOrIsInteger(data) || m.places[p].allowsCopies {
+	if !capture.HasIDOrIsInteger(data) || m.places[p].allowsCopies || m.opts.Metadata.Parts[p].Format != "" {
 		return
 	}
 	reading, numbers := "an integer", [][]byte{decimal(data)}
@@ -67,10 +67,10 @@ func (m *Masker) checkFormats() error {
 		question := capture.AskFormat(m.opts.Topic, p, "a schema ID")
 		switch doubt := &m.doubts[p]; {
 		case m.opts.Metadata.Parts[p].Format != "":
-		case doubt.replaced.LookEncoded():
-			return question
 		case doubt.copies.n > 0:
 			return fmt.Errorf("if it is %s, the %s has a masked number in %d of %s; %w", doubt.reading, p, doubt.copies.n, m.records(), question)
+		case doubt.replacedID:
+			return question
 		}
 	}
 	return nil

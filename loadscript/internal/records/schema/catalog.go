@@ -21,10 +21,15 @@ const (
 	maxCatalogText = 16 << 20
 )
 
+// convincingRanges is the number of ranges of 256 integers over which 8-byte data must spread before it confirms its subject.
+// All integers of one range can decode, but seven in eight of all ranges do not hold an Avro number.
+const convincingRanges = 8
+
 // Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
 // can have the same ID, so a schema counts only if it decodes most of its samples, and is doubtful if chance can explain
 // that. It is not safe for concurrent use.
 type Catalog struct {
+	// registry is nil if the catalog has only the schemas of a capture.
 	registry *Registry
 	topic    string
 	// metadata has the declared formats.
@@ -41,9 +46,9 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	// hasIntegers says that some data of an integer's size begins with the magic byte, and has no schema that decodes it.
+	// hasUndecoded says that some data of an integer's size begins with the magic byte, and has no schema that decodes it.
 	// unchecked says that the small ID of some was not looked up.
-	hasIntegers, unchecked bool
+	hasUndecoded, unchecked bool
 	// undecoded describes that data, and endings all of its size.
 	undecoded, endings capture.Endings
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
@@ -61,11 +66,29 @@ type catalogEntry struct {
 	own, proven bool
 	// fitsInteger says that it decodes data that can be one integer, and fitsSeveral data that can be more.
 	fitsInteger, fitsSeveral bool
+	// ranges holds the first seven bytes of 8-byte data that the schema decodes, but would reject with another last byte.
+	ranges []string
 }
 
 // Catalog returns a catalog for a topic whose metadata has no schemas yet.
 func (r *Registry) Catalog(topic string, m capture.Metadata) *Catalog {
-	c := &Catalog{registry: r, topic: topic, metadata: m}
+	c := newCatalog(topic, m)
+	c.registry = r
+	return c
+}
+
+// Recatalog returns a catalog that judges the schemas of a capture again, and looks up no others.
+func Recatalog(topic string, m capture.Metadata) *Catalog {
+	c := newCatalog(topic, m)
+	for _, s := range m.Schemas {
+		s.Inline = false
+		c.insert(s)
+	}
+	return c
+}
+
+func newCatalog(topic string, m capture.Metadata) *Catalog {
+	c := &Catalog{topic: topic, metadata: m}
 	for p := range c.parts {
 		c.parts[p] = catalogPart{entries: map[string]*catalogEntry{}, missing: map[idClass]int{}}
 	}
@@ -83,35 +106,50 @@ func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte
 		return e
 	}
 	// The latest schema of the part's own subject deserves a lookup even if other data has used them up.
-	if part.missing[class] >= maxFailedLookups {
-		latest := c.latestID(ctx, p)
-		if !bytes.Equal(id, latest) {
-			part.unchecked = part.unchecked || (header == nil && capture.HasIDOrIsInteger(data))
+	if part.missing[class] >= maxFailedLookups && (c.registry == nil || !bytes.Equal(id, c.latestID(ctx, p))) {
+		part.unchecked = part.unchecked || (header == nil && capture.HasIDOrIsInteger(data))
+		return nil
+	}
+
+	s, found := capture.Schema{Part: p, ID: bytes.Clone(id)}, false
+	if c.registry != nil {
+		var err error
+		if found, err = c.registry.fetch(ctx, c.topic, &s); err != nil {
+			c.fail(p, err)
 			return nil
 		}
 	}
+	if found {
+		return c.insert(s)
+	}
+	part.entries[string(id)] = nil
+	part.missing[class]++
+	return nil
+}
 
-	e = &catalogEntry{Schema: capture.Schema{Part: p, ID: bytes.Clone(id)}}
-	found, err := c.registry.fetch(ctx, c.topic, &e.Schema)
-	if found && err == nil {
-		e.parsed, err = e.Parse()
+// insert adds the entry of a schema. It returns nil if the catalog has failed.
+func (c *Catalog) insert(s capture.Schema) *catalogEntry {
+	parsed, err := s.Parse()
+	if err != nil {
+		c.fail(s.Part, err)
+		return nil
 	}
-	switch {
-	case err != nil:
-		e, c.err = nil, fmt.Errorf("a %s schema of topic %s: %w", p, c.topic, err)
-	case !found:
-		e = nil
-		part.missing[class]++
-	case c.text+e.parsed.Size() > maxCatalogText:
-		e, c.err = nil, fmt.Errorf("the schemas of topic %s exceed %dMiB", c.topic, maxCatalogText>>20)
-	default:
-		c.text += e.parsed.Size()
-		for subject := range e.Subjects {
-			e.own = e.own || unqualified(subject) == p.Subject(c.topic)
-		}
+	c.text += parsed.Size()
+	if c.text > maxCatalogText {
+		c.err = fmt.Errorf("the schemas of topic %s exceed %dMiB", c.topic, maxCatalogText>>20)
+		return nil
 	}
-	part.entries[string(id)] = e
+
+	e := &catalogEntry{Schema: s, parsed: parsed}
+	for subject := range s.Subjects {
+		e.own = e.own || unqualified(subject) == s.Part.Subject(c.topic)
+	}
+	c.parts[s.Part].entries[string(s.ID)] = e
 	return e
+}
+
+func (c *Catalog) fail(p capture.Part, err error) {
+	c.err = fmt.Errorf("a %s schema of topic %s: %w", p, c.topic, err)
 }
 
 // latestID returns the capture.SchemaID of the latest version of a part's subject. It asks the registry only once.
@@ -204,14 +242,26 @@ func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
 	decodes := e != nil && e.decodes(data, nil)
 	switch isOne := len(data) == capture.IntegerSize; {
 	case isOne && !decodes: // An integer is no evidence against a schema.
-		part.hasIntegers = true
+		part.hasUndecoded = true
 		part.undecoded.Add(data)
 	case isOne:
 		e.fitsInteger = true
 		e.sample(true)
+		e.addRange(data)
 	case e != nil:
 		e.fitsSeveral = e.fitsSeveral || decodes
 		e.sample(decodes)
+	}
+}
+
+// addRange notes 8 bytes that the schema decodes. They are no evidence if it accepts any last byte, as Avro's fixed does.
+func (e *catalogEntry) addRange(data []byte) {
+	const last = capture.IntegerSize - 1
+	if len(e.ranges) == convincingRanges || slices.Contains(e.ranges, string(data[:last])) {
+		return
+	}
+	if !e.decodes(append(data[:last:last], data[last]^0x80), nil) {
+		e.ranges = append(e.ranges, string(data[:last]))
 	}
 }
 
@@ -237,14 +287,22 @@ func (c *Catalog) HasIntegers(p capture.Part) bool { return c.parts[p].endings.A
 // Metadata returns the topic's metadata with the schemas of the added records, and with what is unresolved or in doubt.
 func (c *Catalog) Metadata() capture.Metadata {
 	m := c.metadata
+	m.Schemas, m.Judged = nil, true
 	for p := range capture.Parts {
-		part := &c.parts[p]
+		part, result := &c.parts[p], &m.Parts[p]
 		schemas, unresolved := part.describe(p)
-		m.Schemas, m.Parts[p].Unresolved = append(m.Schemas, schemas...), unresolved
 		// Fewer undecoded records than a tenth are more likely corrupt.
-		m.Parts[p].Unchecked = part.unchecked || (part.undecoded.LookEncoded() && 10*int64(part.undecoded.Encoded) >= part.records)
+		unchecked := part.unchecked || (part.undecoded.LookEncoded() && 10*int64(part.undecoded.Encoded) >= part.records)
+
+		// A declared format leaves no doubt.
+		if result.Format != "" && unchecked {
+			unresolved, unchecked = fmt.Sprintf("the registry lacks or cannot decode many IDs of the %ss", p), false
+		}
+		for i := range schemas {
+			schemas[i].Doubtful = schemas[i].Doubtful && result.Format == ""
+		}
+		m.Schemas, result.Unresolved, result.Unchecked = append(m.Schemas, schemas...), unresolved, unchecked
 	}
-	m.ApplyFormats()
 	return m
 }
 
@@ -260,7 +318,7 @@ func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unr
 		if e == nil || e.samples == 0 {
 			continue
 		}
-		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven, part.hasIntegers)
+		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven, part.hasUndecoded)
 		hasSchemas = hasSchemas || (e.decodesMost() && !e.Doubtful)
 		if e.decodesMost() || e.Doubtful {
 			schemas = append(schemas, e.Schema)
@@ -280,13 +338,13 @@ func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unr
 func (e *catalogEntry) decodesMost() bool { return 2*e.decoded >= e.samples }
 
 // isDoubtful reports whether chance can explain data that the schema decodes. hasProven says that a schema of the same part is
-// proven, and hasIntegers that the part has data of an integer's size that no schema decodes.
-func (e *catalogEntry) isDoubtful(hasProven, hasIntegers bool) bool {
+// proven, and hasUndecoded that the part has data of an integer's size that no schema decodes.
+func (e *catalogEntry) isDoubtful(hasProven, hasUndecoded bool) bool {
 	switch {
 	case !e.decodesMost():
 		return e.proven || e.fitsInteger || e.fitsSeveral
 	case e.fitsInteger: // Its three bytes after the ID decode so often that only this schema's own evidence counts.
-		return hasIntegers || !(e.own || e.proven)
+		return hasUndecoded || !(e.proven || (e.own && len(e.ranges) == convincingRanges))
 	}
 	return !e.own && !hasProven
 }
