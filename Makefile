@@ -49,7 +49,7 @@ demo: build ## start a broker, run a short spike against it, verify every record
 
 # Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
 # one build cache. GOFLAGS also reaches the go commands that tests run.
-CHECKS := test test-portable test-often test-e2e test-race compile-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
+CHECKS := test test-portable test-often test-e2e test-race test-nightly test-release test-docs test-clients test-clients-once test-delivery test-differential test-integrations test-peers test-platforms coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
 STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
@@ -129,13 +129,8 @@ RACED = $(or $(PACKAGES),$(if $(TEST_NIGHTLY),./...,$(CONCURRENT)))
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
 .PHONY: test-race
 test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
-test-race: ## the in-process tests of the concurrent packages under the race detector; TEST_NIGHTLY=1 for all; PACKAGES= RACE_FLAGS=
-	$(TESTED) -race $(RACE_FLAGS) -short $(TEST) $(RACED)
-
-# This fills the build cache for test-race, so that .ci/run can compile while other tests wait.
-.PHONY: compile-race
-compile-race:
-	@$(GO) list -race $(RACE_FLAGS) -export -deps -test $(RACED) >/dev/null
+test-race: ## the in-process tests of the concurrent packages under the race detector; TEST_NIGHTLY=1 for all; PACKAGES=
+	$(TESTED) -race -short $(TEST) $(RACED)
 
 .PHONY: test-nightly
 test-nightly: export TEST_NIGHTLY := 1

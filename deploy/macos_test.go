@@ -19,7 +19,7 @@ import (
 // Every package passes the type checker for macOS, with its in-process tests. That takes seconds, where go vet must first
 // cross-compile for minutes; `make test-portable` does that.
 func TestTypesForMacOS(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Costly(t)
 	const broken = "./testdata/linuxonly"
 	errs := typeErrors(t, "../...", broken)
 	detected := false

@@ -247,6 +247,7 @@ func scratch(t *testing.T, repo string, blocks []block) string {
 
 // TestGuides runs all guides, or the one that GUIDE names. GUIDES=all includes the slow blocks.
 func TestGuides(t *testing.T) {
+	testenv.Costly(t)
 	repo := testenv.Root()
 	isolated, slow := canIsolate(t), os.Getenv("GUIDES") == "all"
 	limit := 10 * time.Minute

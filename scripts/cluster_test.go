@@ -29,6 +29,7 @@ func TestLeaderKills(t *testing.T) {
 
 // TestChaos partitions the network, pauses processes, slows or fills disks in such a cluster, and kills all its brokers.
 func TestChaos(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	seed := testenv.Seed(*draw) % 1_000_000
 	for left := *faults; left > 0 && !t.Failed(); left, seed = left-batch, seed+1 {
@@ -40,6 +41,7 @@ func TestChaos(t *testing.T) {
 
 // TestFailoverOfThree runs transactions and groups while leaders, followers, the controller and a coordinator fail.
 func TestFailoverOfThree(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	runShort(t, "failover", "--nodes", "3", "--duration", "30s", "--rate", "40/s", "--producers", "8")
 }

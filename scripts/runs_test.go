@@ -41,6 +41,7 @@ var short = map[string]string{
 
 // Each script runs against a cluster of its own.
 func TestShortRuns(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	for _, name := range all(t) {
 		if name == "drill" {

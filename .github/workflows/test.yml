@@ -1,4 +1,4 @@
-# What a change must pass: the stages of .ci/run as parallel jobs, and the image. nightly.yml has the long runs.
+# What a change must pass: the stages of `.ci/run --all` as parallel jobs, and the image. nightly.yml has the long runs.
 name: test
 on:
   push:

@@ -23,6 +23,7 @@ var variantLibraries = []string{"java3", "kcat", "saramamax"}
 
 // TestDifferential compares what applications see on StreamBus with what they saw on Apache Kafka. TEST_NIGHTLY selects the long form.
 func TestDifferential(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	d := differential{product: streamBus, allowed: knownDifferences, kafka: readFacts(t)}
 	d.run(t)

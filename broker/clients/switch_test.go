@@ -133,6 +133,7 @@ var (
 // TestSwitches lets two clusters of three take turns as the primary, by the commands of the standby guide, while Java,
 // librdkafka and franz-go producers keep running. Every acknowledged record must end up on the last primary or in a file.
 func TestSwitches(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	seed := testenv.Seed(*switchSeed)
 	t.Log("seed", seed)

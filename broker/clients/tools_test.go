@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // tools has one cell for each of Kafka's command-line tools.
@@ -53,6 +55,7 @@ type cli struct {
 }
 
 func runTools(r *run) error {
+	testenv.Costly(r.t)
 	jars, err := require("kafka-4")
 	if err != nil {
 		return err

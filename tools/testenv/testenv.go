@@ -51,10 +51,21 @@ func Size[T any](quick, nightly T) T {
 	return quick
 }
 
-// Sample is Size for the number of rounds of a random test. A short run gets a quarter, and so does one with
-// TEST_SAMPLE, which skips no test.
+// sampled reports whether TEST_SAMPLE asks for the part of a full run that fits the time limit of .ci/run.
+func sampled() bool { return os.Getenv("TEST_SAMPLE") != "" && !Nightly() }
+
+// Costly is Slow for a test that takes over ten seconds of CPU time, and also skips it under TEST_SAMPLE.
+func Costly(t testing.TB) {
+	t.Helper()
+	Slow(t)
+	if sampled() {
+		t.Skip("costly; .ci/run --all runs it")
+	}
+}
+
+// Sample is Size for the number of rounds of a random test. A short run gets a quarter, and so does one with TEST_SAMPLE.
 func Sample(quick, nightly int) int {
-	if Short() || (os.Getenv("TEST_SAMPLE") != "" && !Nightly()) {
+	if Short() || sampled() {
 		return max(quick/4, 1)
 	}
 	return Size(quick, nightly)

@@ -47,6 +47,7 @@ type month struct {
 // The short form skips the days without an event, has less traffic, and does not fill the state budget. It begins on the last release
 // only if that binary is at hand.
 func TestOrdinaryMonth(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	m := &month{program: testenv.Program(t, "streambus")}
 	t.Run("promtool", func(t *testing.T) {

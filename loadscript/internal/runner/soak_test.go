@@ -46,6 +46,7 @@ func TestSoakUsesConstantMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a simulated soak is too slow for -short")
 	}
+	testenv.Costly(t)
 	synctest.Test(t, func(t *testing.T) {
 		const every = 10 * time.Second
 		length := testenv.Size(6*time.Hour, 24*time.Hour)
