@@ -215,6 +215,9 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 		}
 	}
 	replay.HasSchemas = len(m.Schemas) > 0
+	if !replay.HasSchemas {
+		replay.KeptIDs = keptIDs(flow, source.Selection)
+	}
 	if !m.Registry && c.registry != nil {
 		if err := c.assumeSchemas(ctx, flow, source); err != nil {
 			return source, err
@@ -222,8 +225,6 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	}
 
 	for _, p := range schema.ReplayedParts(flow) {
-		replay.Binary[p] = m.Parts[p].Format == capture.Binary
-		replay.KnownIntegers[p] = m.Registry || (p == capture.Key && replay.MaskedKeys)
 		doubt := m.Doubt(replay.Topic, p)
 		if doubt != nil {
 			c.notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: "for a replay to another registry, " + doubt.Error()})
@@ -234,6 +235,24 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	}
 	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
 	return source, nil
+}
+
+// keptIDs returns plan.Replay.KeptIDs for a capture without schemas.
+func keptIDs(flow *plan.Produce, captured *capture.Selection) (warning string) {
+	const why = "the capture has no schemas, and they may mean others on this cluster"
+	for _, p := range schema.ReplayedParts(flow) {
+		ids, part := captured.IDs[p], captured.Metadata.Parts[p]
+		// Masking has asked for the format of the keys, and the pseudonym of a small integer can begin like a schema ID.
+		isMasked := p == capture.Key && flow.Replay.MaskedKeys
+		areIntegers := part.Format == capture.Binary || isMasked || (captured.Metadata.Registry && part.Unresolved == "")
+		switch flag := (capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}).Flag(); {
+		case ids.Likely:
+			return why
+		case ids.Possible && !areIntegers:
+			warning = fmt.Sprintf("%s; if the %ss are integers, pass %s", why, p, flag)
+		}
+	}
+	return warning
 }
 
 // note adds a note for the terminal and for the report.
@@ -360,11 +379,16 @@ func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
 	}
 	m := &source.Selection.Metadata
 	for _, p := range schema.ReplayedParts(flow) {
-		if unresolved := m.Parts[p].Unresolved; unresolved != "" && !o.SkipTopicCheck {
-			return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry that has them; pass %s if the %ss "+
-				"consist of integers; or pass --skip-topic-check to send unknown IDs unchanged", flow.Value.Path, flow.Replay.Topic, unresolved,
-				capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag(), p)
+		if m.Parts[p].Unresolved == "" || o.SkipTopicCheck {
+			continue
 		}
+		asIntegers := ""
+		if source.Selection.IDs[p].Possible && m.Parts[p].Format == "" {
+			flag := capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag()
+			asIntegers = fmt.Sprintf(" pass %s if the %ss consist of integers;", flag, p)
+		}
+		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry that has them;%s or pass "+
+			"--skip-topic-check to send unknown IDs unchanged", flow.Value.Path, flow.Replay.Topic, m.Parts[p].Unresolved, asIntegers)
 	}
 	if !m.Registry && !o.RegisterSchemas {
 		return nil

@@ -561,6 +561,10 @@ func TestASubjectThatAcceptsAnyBytesConfirmsNoKeys(t *testing.T) {
 func TestTheSchemasOfAnOldCaptureAreJudgedAtTheReplay(t *testing.T) {
 	t.Parallel()
 	const small, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x00\x00\x87"
+	var strided []string
+	for i := range uint64(100) {
+		strided = append(strided, string(binary.BigEndian.AppendUint64(nil, 0x01818001+256*i)))
+	}
 	for name, c := range map[string]struct {
 		subject          string
 		integers, framed []string
@@ -569,6 +573,7 @@ func TestTheSchemasOfAnOldCaptureAreJudgedAtTheReplay(t *testing.T) {
 		"integers that decode": {"u-key", avroLongs(20), nil, true},
 		"a stale subject":      {"t-key", append(avroLongs(20), integer), nil, true},
 		"both":                 {"t-key", append(avroLongs(1), integer), []string{small}, true},
+		"every 256th integer":  {"t-key", strided, nil, true},
 		"8 bytes":              {"t-key", nil, avroLongs(20), false},
 		"a mirrored topic":     {"u-key", nil, append(avroLongs(1), small), false},
 	} {
@@ -619,12 +624,14 @@ func (c topicCluster) expectKeys(integers, framed []string) {
 
 func TestDeclaringIntegersDoesNotExcuseOtherUnknownIDs(t *testing.T) {
 	t.Parallel()
-	c, d := newTopicCluster(t, keyed(string(avroData(7, "a")))...), replayDir{t, t.TempDir()}
-	const asBinary, refusal = " --read-as t:key=binary", "lacks or denies the schema IDs of 1 of 1 keys"
+	c, d := newTopicCluster(t, keyed(string(avroData(7, "a")), avroLongs(1)[0])...), replayDir{t, t.TempDir()}
+	const asBinary, refusal = " --read-as t:key=binary", "lacks or denies the schema IDs of 1 of 2 keys"
 	for _, flags := range [][2]string{{asBinary, ""}, {"", asBinary}} {
 		c.expect(d.capture()+listRegistry(t)+flags[0], plan.ExitPass, refusal)
-		stagingCluster(t, 1).expect(d.run(`replay("c")`)+listRegistry(t)+flags[1], plan.ExitConfig, refusal)
+		stagingCluster(t, 1).expect(d.run(`replay("c")`)+listRegistry(t)+flags[1], plan.ExitConfig, refusal+"[^;]*; or pass --skip")
 	}
+	c.expect(d.capture(), plan.ExitPass, "")
+	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+asBinary, plan.ExitPass, `IDs\s+of\s+topic\s+t\s+were\s+not\s+checked`)
 }
 
 func TestShortValuesWithZerosAreNotDoubtfulBesideOthers(t *testing.T) {
@@ -694,7 +701,7 @@ func TestEightBytesWithoutAKnownSchemaAreNotTakenForIntegers(t *testing.T) {
 
 	// Integers can outnumber the keys with a schema.
 	const unchecked = `(?s)IDs.*were\s+not\s+checked`
-	c = newTopicCluster(t, keyed(encoded, integer, integer)...)
+	c = newTopicCluster(t, keyed(append(slices.Repeat([]string{small + "\x01"}, 600), encoded, integer, integer)...)...)
 	c.expect(d.capture()+" --mask key", plan.ExitConfig, doubt)
 	c.expect(d.capture(), plan.ExitPass, "")
 	stagingCluster(t, 1).expect(d.run(replay)+foreign, plan.ExitPass, unchecked+`.*--read-as\s+t:key=binary`)

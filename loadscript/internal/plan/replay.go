@@ -69,10 +69,8 @@ type Replay struct {
 	// SchemaDependent is a path whose originals could be sent if the capture, which has no schemas, is from a cluster with
 	// other schema IDs. It is empty if there is none, or the user accepts that risk.
 	SchemaDependent string `json:"-"`
-	// Binary marks the keys and the values if the user has declared them to be integers.
-	Binary [2]bool `json:"-"`
-	// KnownIntegers marks them if their 8-byte data without a schema has no ID, as the capture's registry or masking has shown.
-	KnownIntegers [2]bool `json:"-"`
+	// KeptIDs is the warning for another cluster if the flow sends what can be schema IDs, and the capture has no schemas.
+	KeptIDs string `json:"-"`
 	// Doubt says that the flow sends data unchanged that can have schema IDs which the capture lacks. It is nil otherwise.
 	Doubt error `json:"-"`
 	// Notes go into the report.

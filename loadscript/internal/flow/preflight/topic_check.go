@@ -213,7 +213,9 @@ func (c *Check) check(s *plan.Scenario, w writer) error {
 		if err := c.checkReplay(flow, sent, held, partitions); err != nil {
 			return err
 		}
-		c.warnOfKeptIDs(s, r, sent)
+		if r.KeptIDs != "" && !c.isSource(r) && !c.opts.Dedicated {
+			c.warn(s, "schema IDs of topic "+r.Topic, r.KeptIDs)
+		}
 	}
 	if !exists {
 		return nil
@@ -226,24 +228,6 @@ func (c *Check) check(s *plan.Scenario, w writer) error {
 		return formatError{err}
 	}
 	return c.checkRegistry(w.topic, samples, sent, held)
-}
-
-// warnOfKeptIDs warns if a replay sends what can be schema IDs to another cluster, and has no schemas to translate them.
-func (c *Check) warnOfKeptIDs(s *plan.Scenario, r *plan.Replay, sent *topiccheck.Profile) {
-	if r.HasSchemas || c.isSource(r) || c.opts.Dedicated {
-		return
-	}
-	const why = "the capture has no schemas, and they may mean others on this cluster"
-	for p := range capture.Parts {
-		switch check := "schema IDs of topic " + r.Topic; {
-		case r.Binary[p]:
-		case sent.HasSchemaIDs(p):
-			c.warn(s, check, why)
-		case sent.HasIDsOrIntegers(p) && !r.KnownIntegers[p]:
-			flag := capture.Declaration{Topic: r.Topic, Part: p, Format: capture.Binary}.Flag()
-			c.warn(s, check, fmt.Sprintf("%s; if the %ss are integers, pass %s", why, p, flag))
-		}
-	}
 }
 
 // checkReplay refuses captured partitions and schema IDs that mean something else in the destination.

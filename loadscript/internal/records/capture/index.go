@@ -50,6 +50,7 @@ type Topic struct {
 	// after its predecessor in the partition.
 	Oldest int64
 	Runs   []Run
+	IDs    [Parts]IDs
 	// Counts is a histogram of Record.Due, by the start of each bucket.
 	Counts map[int64]int64
 
@@ -93,6 +94,9 @@ func (x *Index) add(r *Record, start, end int64) error {
 	}
 	t.Runs[len(t.Runs)-1].End, t.runDue, t.partitionDue[r.Partition] = end, due, due
 	t.count(r, due)
+	for p := range Parts {
+		t.IDs[p].add(*r.Data(p), r.SchemaHeader(p))
+	}
 	x.Records++
 	x.Slack, x.Last = max(x.Slack, due-wanted), max(x.Last, due)
 	if due > 0 {

@@ -25,6 +25,21 @@ func HasIDOrIsInteger(data []byte) bool {
 	return len(data) == IntegerSize && LikelySchemaID(SchemaID(data, nil), nil)
 }
 
+// IDs says whether any key, or any value, of a topic begins like a schema ID.
+type IDs struct {
+	// Likely says that some such data cannot be integers, and Possible that some can.
+	Likely, Possible bool
+}
+
+func (ids *IDs) add(data, header []byte) {
+	likely := LikelySchemaID(data, header)
+	if CanBeIntegers(data, header) {
+		ids.Possible = ids.Possible || likely || HasIDOrIsInteger(data)
+	} else {
+		ids.Likely = ids.Likely || likely
+	}
+}
+
 // Endings tells integers from encoded data of their size without a schema. Avro, Protobuf and JSON end with ASCII or with a
 // varint in its shortest form, and only half of all integers do.
 type Endings struct {

@@ -24,6 +24,7 @@ type Selection struct {
 	// Buffer is the number of bytes that each open run reads at once.
 	Buffer   int
 	Metadata Metadata
+	IDs      [Parts]IDs
 }
 
 // Select returns the selection of one of x.Topics.
@@ -33,7 +34,7 @@ func (x *Index) Select(topic string) Selection {
 		partitions += int(t.Partitions)
 	}
 	runs := slices.SortedFunc(slices.Values(x.Topics[topic].Runs), compareRuns)
-	return Selection{topic, x.Kcat, runs, min(max(bufferBudget/partitions, minBuffer), maxBuffer), x.Metadata[topic]}
+	return Selection{topic, x.Kcat, runs, min(max(bufferBudget/partitions, minBuffer), maxBuffer), x.Metadata[topic], x.Topics[topic].IDs}
 }
 
 func compareRuns(a, b Run) int {

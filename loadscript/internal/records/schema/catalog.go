@@ -21,9 +21,9 @@ const (
 	maxCatalogText = 16 << 20
 )
 
-// convincingRanges is the number of ranges of 256 integers over which 8-byte data must spread before it confirms its subject.
-// All integers of one range can decode, but seven in eight of all ranges do not hold an Avro number.
-const convincingRanges = 8
+// convincingStarts is how many different bytes must follow an ID in 8-byte data before that confirms the topic's subject. Avro's
+// numbers differ there first. Integers that do are far apart, and only one in eight of them is also an Avro number.
+const convincingStarts = 8
 
 // Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
 // can have the same ID, so a schema counts only if it decodes most of its samples, and is doubtful if chance can explain
@@ -66,8 +66,8 @@ type catalogEntry struct {
 	own, proven bool
 	// fitsInteger says that it decodes data that can be one integer, and fitsSeveral data that can be more.
 	fitsInteger, fitsSeveral bool
-	// ranges holds the first seven bytes of 8-byte data that the schema decodes, but would reject with another last byte.
-	ranges []string
+	// starts holds the bytes after the ID of 8-byte data that the schema decodes, but would reject with another last byte.
+	starts []byte
 }
 
 // Catalog returns a catalog for a topic whose metadata has no schemas yet.
@@ -210,10 +210,13 @@ func isRefusal(err error) bool {
 func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 	for p := range capture.Parts {
 		data, header, part := *r.Data(p), r.SchemaHeader(p), &c.parts[p]
-		if data == nil || c.metadata.IsBinary(r, p) {
+		if data == nil {
 			continue
 		}
 		part.records++
+		if c.metadata.IsBinary(r, p) {
+			continue
+		}
 		e := c.entry(ctx, p, data, header)
 		if capture.LikelySchemaID(data, header) {
 			part.likely++
@@ -247,21 +250,21 @@ func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
 	case isOne:
 		e.fitsInteger = true
 		e.sample(true)
-		e.addRange(data)
+		e.addStart(data)
 	case e != nil:
 		e.fitsSeveral = e.fitsSeveral || decodes
 		e.sample(decodes)
 	}
 }
 
-// addRange notes 8 bytes that the schema decodes. They are no evidence if it accepts any last byte, as Avro's fixed does.
-func (e *catalogEntry) addRange(data []byte) {
-	const last = capture.IntegerSize - 1
-	if len(e.ranges) == convincingRanges || slices.Contains(e.ranges, string(data[:last])) {
+// addStart notes 8 bytes that the schema decodes. They are no evidence if it accepts any last byte, as Avro's fixed does.
+func (e *catalogEntry) addStart(data []byte) {
+	start, last := data[len(e.ID)], len(data)-1
+	if len(e.starts) == convincingStarts || slices.Contains(e.starts, start) {
 		return
 	}
 	if !e.decodes(append(data[:last:last], data[last]^0x80), nil) {
-		e.ranges = append(e.ranges, string(data[:last]))
+		e.starts = append(e.starts, start)
 	}
 }
 
@@ -344,7 +347,7 @@ func (e *catalogEntry) isDoubtful(hasProven, hasUndecoded bool) bool {
 	case !e.decodesMost():
 		return e.proven || e.fitsInteger || e.fitsSeveral
 	case e.fitsInteger: // Its three bytes after the ID decode so often that only this schema's own evidence counts.
-		return hasUndecoded || !(e.proven || (e.own && len(e.ranges) == convincingRanges))
+		return hasUndecoded || !(e.proven || (e.own && len(e.starts) == convincingStarts))
 	}
 	return !e.own && !hasProven
 }

@@ -38,8 +38,6 @@ const (
 // Profile summarizes sampled records. The zero value is empty.
 type Profile struct {
 	counts [capture.Parts][formats]int
-	// ambiguous says that some data can be an integer, or have a schema ID.
-	ambiguous [capture.Parts]bool
 	// ids holds the schema IDs of the values.
 	ids map[string]bool
 	// partitions holds the partition of each key. scattered says that a key was seen in two.
@@ -64,7 +62,6 @@ func (p *Profile) Add(r *capture.Record) {
 			}
 		case id != nil:
 			// It may or may not have a schema, so it is no evidence of a format.
-			p.ambiguous[part] = p.ambiguous[part] || capture.HasIDOrIsInteger(data)
 		case (trimmed[0] == '{' || trimmed[0] == '[') && json.Valid(trimmed):
 			p.counts[part][JSON]++
 		default:
@@ -83,12 +80,6 @@ func (p *Profile) Format(part capture.Part) (f Format, ok bool) {
 	most := slices.Max(p.counts[part][:])
 	return Format(slices.Index(p.counts[part][:], most)), most > 0
 }
-
-// HasSchemaIDs reports whether any key or any value seems to have a schema ID.
-func (p *Profile) HasSchemaIDs(part capture.Part) bool { return p.counts[part][Registered] > 0 }
-
-// HasIDsOrIntegers reports whether any key or any value can have a schema ID as well as be an integer.
-func (p *Profile) HasIDsOrIntegers(part capture.Part) bool { return p.ambiguous[part] }
 
 // CheckFormat compares the most frequent formats, so that a flow can send some malformed records on purpose.
 func CheckFormat(flow, topic *Profile) error {
