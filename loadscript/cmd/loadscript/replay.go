@@ -281,7 +281,7 @@ func (c *replayCheck) each(ctx context.Context, flow *plan.Produce, source dataf
 // catalog adds the records of a flow to a catalog, whose metadata then replaces that of the source.
 func (c *replayCheck) catalog(ctx context.Context, flow *plan.Produce, source datafile.Source, catalog *schema.Catalog) error {
 	err := c.each(ctx, flow, source, func(r *capture.Record) error {
-		if flow.Key.Kind != "captured" {
+		if flow.Key.Kind != "captured" && !flow.Replay.MaskedKeys {
 			r.Key = nil
 		}
 		catalog.Add(ctx, r)

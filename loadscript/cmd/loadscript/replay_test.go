@@ -594,6 +594,15 @@ func TestTheSchemasOfAnOldCaptureAreJudgedAtTheReplay(t *testing.T) {
 	}
 }
 
+func TestAReplacedKeyKeepsItsSchemaForItsMask(t *testing.T) {
+	t.Parallel()
+	registry := listRegistry(t, registered{Subject: "u-key", Schema: `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}]}`})
+	c, d := newTopicCluster(t, keyed(avroLongs(3)...)...), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+registry, plan.ExitPass, doubt)
+	replay := d.run(`replay("c", speed = "max", key = gen.uuid(), mask = ["key.id"])`)
+	stagingCluster(t, 1).expect(replay+registry+" --read-as t:key=schema", plan.ExitPass, "")
+}
+
 // writeCapture writes the capture "c", whose topic t has the given keys.
 func (d replayDir) writeCapture(m capture.Metadata, keys []string) {
 	var file strings.Builder
