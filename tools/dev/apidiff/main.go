@@ -8,8 +8,13 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"log"
 	"os"
+	"slices"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
@@ -36,9 +41,16 @@ func main() {
 func load(dir string) (*apidiff.Module, error) {
 	// With NeedDeps, go/packages reads source instead of the compiler's export data.
 	const mode = packages.NeedName | packages.NeedModule | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
-	all, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, Env: append(os.Environ(), "CGO_ENABLED=0")}, "./...")
+	config := &packages.Config{Dir: dir, Mode: mode, Env: append(os.Environ(), "CGO_ENABLED=0"), ParseFile: parseDeclarations}
+	all, err := packages.Load(config, "./...")
 	if err != nil {
 		return nil, err
+	}
+	// Without their bodies, functions and unused imports cause soft errors, which leave the types intact.
+	for p := range packages.Postorder(all) {
+		if !slices.ContainsFunc(p.TypeErrors, func(e types.Error) bool { return !e.Soft }) {
+			p.Errors = slices.DeleteFunc(p.Errors, func(e packages.Error) bool { return e.Kind == packages.TypeError })
+		}
 	}
 	if n := packages.PrintErrors(all); n > 0 || len(all) == 0 {
 		return nil, fmt.Errorf("found %d packages with %d errors", len(all), n)
@@ -48,4 +60,18 @@ func load(dir string) (*apidiff.Module, error) {
 		m.Packages = append(m.Packages, p.Types)
 	}
 	return m, nil
+}
+
+// parseDeclarations omits the bodies of functions, which take most of the type checker's time and are no part of an API.
+func parseDeclarations(positions *token.FileSet, name string, src []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(positions, name, src, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, declaration := range file.Decls {
+		if function, ok := declaration.(*ast.FuncDecl); ok {
+			function.Body = nil
+		}
+	}
+	return file, nil
 }
