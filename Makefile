@@ -240,7 +240,7 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker/tests/... ./wire/client ./internal/keystore ./broker/internal/server/api ./loadscript/internal/cluster ./loadscript/internal/runner ./loadscript/cmd/loadscript
 
 .PHONY: test-clients-once
-test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker, delivery reports under faults, the short differential test, and two switches between clusters; installs them
+test-clients-once: build ## the short part of test-clients: each real client once against one broker, delivery reports under faults, the short differential test, and two switches between clusters; installs them
 	sh broker/clients/install.sh
 	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^(TestClients|TestSwitches|TestDeliveryReports|TestDifferential(Docs|Facts)?)$$' ./broker/clients
 

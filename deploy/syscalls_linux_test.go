@@ -142,6 +142,7 @@ func linkedSyscalls(t *testing.T, program string) map[string][]string {
 }
 
 func TestFiltersAllowLinkedSyscalls(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	linked := linkedSyscalls(t, testenv.Program(t, "streambus"))
 	all := slices.Concat(slices.Collect(maps.Values(linked))...)

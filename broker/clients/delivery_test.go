@@ -168,6 +168,7 @@ func (d *deliveryRun) compare(topics ...string) {
 // TestDeliveryReports starts new producers of three libraries throughout faults and rapid leader changes. Each record that
 // one reports as delivered is in the log, once and in order, and no transaction is split.
 func TestDeliveryReports(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	d := startDeliveryRun(t, new(tap), *faultsFor+2*rowLimit, "java", "librdkafka", "franz")
 	topics := []string{"min-isr-3", "min-isr-2"} // the first refuses writes whenever a broker is down

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/internal/testsupport/launch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,20 +39,21 @@ type row struct {
 	cells    []cell
 	run      func(*run) error // an error means that the program failed; cells without a result fail with it
 	optional string           // why it may be missing
+	costly   bool             // see testenv.Costly
 }
 
 var rows = []row{
 	{name: "kcat", from: "Debian", cells: features, run: runKcat},
 	{name: "franz-go", from: "go.mod", cells: features, run: runFranz},
-	{name: "Java 3.9", from: "Maven", cells: features, run: runJava("kafka-3")},
+	{name: "Java 3.9", from: "Maven", cells: features, run: runJava("kafka-3"), costly: true},
 	{name: "Java 4.4", from: "Maven", cells: features, run: runJava("kafka-4")},
 	{name: "librdkafka", from: "PyPI: confluent-kafka", cells: features, run: runPython("confluent.py")},
 	{name: "kafka-python", from: "PyPI", cells: features, run: runPython("kafka_python.py")},
 	{name: "kafkajs", from: "npm", cells: features, run: runNode("clients.js")},
-	{name: "Sarama", from: "Go module", cells: features, run: runSarama("default")},
-	{name: "Sarama max", from: "Go module", cells: features, run: runSarama("max")},
-	{name: "Kafka's tools", from: "Maven", cells: tools, run: runTools},
-	{name: "Kafka Streams", from: "Maven", cells: streams, run: runStreams},
+	{name: "Sarama", from: "Go module", cells: features, run: runSarama("default"), costly: true},
+	{name: "Sarama max", from: "Go module", cells: features, run: runSarama("max"), costly: true},
+	{name: "Kafka's tools", from: "Maven", cells: tools, run: runTools, costly: true},
+	{name: "Kafka Streams", from: "Maven", cells: streams, run: runStreams, costly: true},
 	{name: "Share groups", from: "the clients above", cells: shareCells, run: runShares},
 	{name: "confluent-kafka serializers", from: "PyPI", cells: serializers, run: withRegistry(runPython("serializers.py"))},
 	{name: "franz-go pkg/sr", from: "go.mod", cells: serializers, run: withRegistry(runFranzSerde)},
@@ -117,6 +119,9 @@ func TestClients(t *testing.T) {
 			continue
 		}
 		t.Run(row.name, func(t *testing.T) {
+			if row.costly {
+				testenv.Costly(t)
+			}
 			p := shared
 			if *peerKind == "streambus" {
 				t.Parallel()

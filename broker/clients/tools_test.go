@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/streambus/streambus/tools/testenv"
 )
 
 // tools has one cell for each of Kafka's command-line tools.
@@ -55,7 +53,6 @@ type cli struct {
 }
 
 func runTools(r *run) error {
-	testenv.Costly(r.t)
 	jars, err := require("kafka-4")
 	if err != nil {
 		return err

@@ -38,6 +38,7 @@ func TestBad(t *testing.T) { t.Run("x", func(t *testing.T) { t.Error("2 is not 3
 
 // enter creates a module from files and changes into its directory. It returns a function that runs tested.
 func enter(t *testing.T, files map[string]string) func(args []string, out, errs io.Writer) (int, error) {
+	testenv.Costly(t)
 	gotestsum, err := buildGotestsum(testenv.Root())
 	if err != nil {
 		t.Fatal(err)

@@ -54,7 +54,8 @@ func Size[T any](quick, nightly T) T {
 // sampled reports whether TEST_SAMPLE asks for the part of a full run that fits the time limit of .ci/run.
 func sampled() bool { return os.Getenv("TEST_SAMPLE") != "" && !Nightly() }
 
-// Costly is Slow for a test that takes over ten seconds of CPU time, and also skips it under TEST_SAMPLE.
+// Costly is Slow for a test that takes about ten seconds of CPU time or more, with what it compiles. TEST_SAMPLE also
+// skips it.
 func Costly(t testing.TB) {
 	t.Helper()
 	Slow(t)
@@ -79,10 +80,10 @@ func Rounds(quick, nightly int) int {
 	return Sample(quick, nightly)
 }
 
-// Stride is the step of a test that repeats itself for each operation of a history. A short run and the per-commit race
-// run take a sample, since `make test FULL=1` covers every operation.
+// Stride is the step of a test that repeats itself for each operation of a history. A short run, one with TEST_SAMPLE and
+// the per-commit race run take a sample, since `make test FULL=1` covers every operation.
 func Stride() int64 {
-	if Short() || Race && !Nightly() {
+	if Short() || sampled() || Race && !Nightly() {
 		return 5
 	}
 	return 1

@@ -58,7 +58,7 @@ func simulate(rng *rand.Rand, paired bool, slowdown, margin float64) error {
 }
 
 func TestErrorRatesWithOutliers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Costly(t)
 	const trials = 200
 	// A rate of alpha/2, which is that of one end of an interval, exceeds this count with a probability below 1e-5.
 	const rare = 17

@@ -51,6 +51,7 @@ func TestScripts(t *testing.T) {
 		Dir: "testdata", UpdateScripts: *rewrite, RequireExplicitExec: true, RequireUniqueNames: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("MEMDIR", filepath.Join(mem, filepath.Base(env.WorkDir)))
+			env.Setenv("GOGC", "400") // Most commands then finish before their first garbage collection.
 			env.Values[scriptTest{}] = t
 			return nil
 		},

@@ -38,7 +38,7 @@ var (
 // after every request and commit, anything else may happen: appends, elections, retention, compaction, garbage
 // collection, and the rounds of other leaders, deposed or not.
 func TestTiering(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Costly(t)
 	testenv.SkipSlowRace(t)
 	seeds, seen := *simSeeds, map[string]int{}
 	if testing.Short() {

@@ -40,6 +40,7 @@ scenario(
 // verification. It kills leaders and hangs the store, then loses all disks, restores, and compares every record. The
 // nightly run does so with each kind of server.
 func TestBackupDisaster(t *testing.T) {
+	testenv.Costly(t)
 	t.Parallel()
 	kinds := []buckettest.Kind{buckettest.SeaweedFS, buckettest.MinIO, buckettest.Rclone}
 	for _, kind := range testenv.Size(kinds[:1], kinds) {

@@ -35,6 +35,7 @@ func TestCLI(t *testing.T) {
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("NO_COLOR", "1")
+			env.Setenv("GOGC", "400") // Most commands then finish before their first garbage collection.
 			return os.CopyFS(filepath.Join(env.WorkDir, "scripts"), os.DirFS(scripts))
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"exits": exits},
