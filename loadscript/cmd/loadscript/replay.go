@@ -199,62 +199,6 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	return nil
 }
 
-// open returns the capture of a flow, after it has given the flow the schemas that the registry and the flags add or remove.
-func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.Source, error) {
-	source, err := datafile.Decode(flow.Value.File.Source[0])
-	if err != nil {
-		return source, err
-	}
-	m, replay := &source.Selection.Metadata, flow.Replay
-	if err := m.Declare(replay.Topic, c.declared); err != nil {
-		return source, err
-	}
-	if m.Registry && !m.Judged {
-		if err := c.catalog(ctx, flow, source, schema.Recatalog(replay.Topic, *m)); err != nil {
-			return source, err
-		}
-	}
-	replay.HasSchemas = len(m.Schemas) > 0
-	if !replay.HasSchemas {
-		replay.KeptIDs = keptIDs(flow, source.Selection)
-	}
-	if !m.Registry && c.registry != nil {
-		if err := c.assumeSchemas(ctx, flow, source); err != nil {
-			return source, err
-		}
-	}
-
-	for _, p := range schema.ReplayedParts(flow) {
-		doubt := m.Doubt(replay.Topic, p)
-		if doubt != nil {
-			c.notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: "for a replay to another registry, " + doubt.Error()})
-		}
-		if m.Parts[p].Unchecked {
-			replay.Doubt = doubt
-		}
-	}
-	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
-	return source, nil
-}
-
-// keptIDs returns plan.Replay.KeptIDs for a capture without schemas.
-func keptIDs(flow *plan.Produce, captured *capture.Selection) (warning string) {
-	const why = "the capture has no schemas, and they may mean others on this cluster"
-	for _, p := range schema.ReplayedParts(flow) {
-		ids, part := captured.IDs[p], captured.Metadata.Parts[p]
-		// Masking has asked for the format of the keys, and the pseudonym of a small integer can begin like a schema ID.
-		isMasked := p == capture.Key && flow.Replay.MaskedKeys
-		areIntegers := part.Format == capture.Binary || isMasked || (captured.Metadata.Registry && part.Unresolved == "")
-		switch flag := (capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}).Flag(); {
-		case ids.Likely:
-			return why
-		case ids.Possible && !areIntegers:
-			warning = fmt.Sprintf("%s; if the %ss are integers, pass %s", why, p, flag)
-		}
-	}
-	return warning
-}
-
 // note adds a note for the terminal and for the report.
 func (c *replayCheck) note(flow *plan.Produce, text string) {
 	c.notes, flow.Replay.Notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: text}), append(flow.Replay.Notes, text)
@@ -274,47 +218,6 @@ func (c *replayCheck) each(ctx context.Context, flow *plan.Produce, source dataf
 		if n%1024 == 0 {
 			progress(float64(n) / float64(flow.Value.File.Records))
 		}
-	}
-	return nil
-}
-
-// catalog adds the records of a flow to a catalog, whose metadata then replaces that of the source.
-func (c *replayCheck) catalog(ctx context.Context, flow *plan.Produce, source datafile.Source, catalog *schema.Catalog) error {
-	err := c.each(ctx, flow, source, func(r *capture.Record) error {
-		if flow.Key.Kind != "captured" && !flow.Replay.MaskedKeys {
-			r.Key = nil
-		}
-		catalog.Add(ctx, r)
-		return catalog.Err()
-	})
-	source.Selection.Metadata = catalog.Metadata()
-	return err
-}
-
-// assumeSchemas gives a capture without schemas those that its IDs have in the run's registry, as far as they fit.
-func (c *replayCheck) assumeSchemas(ctx context.Context, flow *plan.Produce, source datafile.Source) error {
-	m := &source.Selection.Metadata
-	catalog := c.registry.Catalog(flow.Replay.Topic, *m)
-	switch err := c.catalog(ctx, flow, source, catalog); {
-	case catalog.Err() != nil:
-		return usagef("--schema-registry: %v", catalog.Err())
-	case err != nil:
-		return err
-	}
-
-	// The replay keeps the IDs in any case, so integers that begin like unknown or other topics' IDs are no reason to stop.
-	for p := range capture.Parts {
-		m.Parts[p].Unchecked = m.Parts[p].Unchecked && !catalog.HasIntegers(p)
-	}
-	m.Schemas = slices.DeleteFunc(m.Schemas, func(s capture.Schema) bool {
-		foreign, byChance := schema.Foreign(&s, flow), !s.Proven && catalog.HasIntegers(s.Part)
-		if foreign && !byChance {
-			m.Parts[s.Part].Unresolved = fmt.Sprintf("the registry's %s belongs to another topic", &s)
-		}
-		return foreign
-	})
-	if len(m.Schemas) > 0 {
-		c.note(flow, fmt.Sprintf("the capture has no schemas of topic %s, so its IDs are taken to be those of --schema-registry", flow.Replay.Topic))
 	}
 	return nil
 }
@@ -349,49 +252,4 @@ func tryFields(flow *plan.Produce, kept int64) error {
 		err = records.Values.Err()
 	}
 	return err
-}
-
-// resolveSchemas gives the plan's generated and captured records the schema IDs of the run's registry.
-func (o *runOptions) resolveSchemas(ctx context.Context, p *plan.Plan) error {
-	if o.Registry == nil {
-		if o.RegisterSchemas {
-			return errors.New("it is missing, and --register-schemas needs it")
-		}
-		return nil
-	}
-	for _, s := range p.Scenarios {
-		for i := range s.Produce {
-			if err := o.translate(ctx, &s.Produce[i]); err != nil {
-				return fmt.Errorf("nothing was sent: %w", err)
-			}
-		}
-	}
-	return o.Registry.Register(ctx, p)
-}
-
-func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
-	if flow.Replay == nil {
-		return nil
-	}
-	source, err := datafile.Decode(flow.Value.File.Source[0])
-	if err != nil {
-		return err
-	}
-	m := &source.Selection.Metadata
-	for _, p := range schema.ReplayedParts(flow) {
-		if m.Parts[p].Unresolved == "" || o.SkipTopicCheck {
-			continue
-		}
-		asIntegers := ""
-		if source.Selection.IDs[p].Possible && m.Parts[p].Format == "" {
-			flag := capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag()
-			asIntegers = fmt.Sprintf(" pass %s if the %ss consist of integers;", flag, p)
-		}
-		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry that has them;%s or pass "+
-			"--skip-topic-check to send unknown IDs unchanged", flow.Value.Path, flow.Replay.Topic, m.Parts[p].Unresolved, asIntegers)
-	}
-	if !m.Registry && !o.RegisterSchemas {
-		return nil
-	}
-	return o.Registry.Translate(ctx, flow, m, o.RegisterSchemas)
 }
