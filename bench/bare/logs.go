@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/internal/cputime"
 )
 
 // Partitioned is GroupCommit for a program that also checksums each record, and keeps each partition in a file of its own. A
@@ -67,7 +69,7 @@ func writeTwice(f *File, dir string, partitions int, l load, d time.Duration) (R
 	})
 
 	// The run ends when the partitions' files are durable too.
-	cpu, begin := processCPU(), time.Now()
+	cpu, begin := cputime.Used(), time.Now()
 	close(full)
 	behind.Wait()
 	errs := make([]error, partitions)
@@ -75,7 +77,7 @@ func writeTwice(f *File, dir string, partitions int, l load, d time.Duration) (R
 		behind.Go(func() { errs[i] = errors.Join(log.writeBehind(log.pending), log.sync()) })
 	}
 	behind.Wait()
-	r.Elapsed, r.CPU = r.Elapsed+time.Since(begin), r.CPU+processCPU()-cpu
+	r.Elapsed, r.CPU = r.Elapsed+time.Since(begin), r.CPU+cputime.Used()-cpu
 	return r, errors.Join(err, failed, errors.Join(errs...), logs.remove())
 }
 

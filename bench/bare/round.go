@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/streambus/streambus/internal/cputime"
 )
 
 // Tally counts one worker's operations in a round. The worker owns it until the round ends.
@@ -47,7 +47,7 @@ func Round(d time.Duration, workers int, work func(worker int, t *Tally, stop *a
 	var r Run
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	cpu, begin := processCPU(), time.Now()
+	cpu, begin := cputime.Used(), time.Now()
 	if d > 0 {
 		defer time.AfterFunc(d, func() { stop.Store(true) }).Stop()
 	}
@@ -60,7 +60,7 @@ func Round(d time.Duration, workers int, work func(worker int, t *Tally, stop *a
 		})
 	}
 	wg.Wait()
-	r.Elapsed, r.CPU = time.Since(begin), processCPU()-cpu
+	r.Elapsed, r.CPU = time.Since(begin), cputime.Used()-cpu
 	runtime.ReadMemStats(&after)
 	r.Mallocs, r.AllocatedBytes = after.Mallocs-before.Mallocs, after.TotalAlloc-before.TotalAlloc
 	for i := range tallies {
@@ -75,12 +75,4 @@ func (t *Tally) Merge(o *Tally) {
 	t.Bytes += o.Bytes
 	t.Syncs += o.Syncs
 	t.Latency.Merge(&o.Latency)
-}
-
-func processCPU() time.Duration {
-	var u unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
-		panic("getrusage of this process: " + err.Error()) // cannot fail with these arguments
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
