@@ -112,13 +112,20 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
 	return nil
 }
 
-func replayedTopics(p *plan.Plan) (topics []string) {
+func replayFlows(p *plan.Plan) (flows []*plan.Produce) {
 	for _, s := range p.Scenarios {
-		for _, flow := range s.Produce {
-			if flow.Replay != nil {
-				topics = append(topics, flow.Replay.Topic)
+		for i := range s.Produce {
+			if s.Produce[i].Replay != nil {
+				flows = append(flows, &s.Produce[i])
 			}
 		}
+	}
+	return flows
+}
+
+func replayedTopics(p *plan.Plan) (topics []string) {
+	for _, flow := range replayFlows(p) {
+		topics = append(topics, flow.Replay.Topic)
 	}
 	return topics
 }
@@ -126,6 +133,7 @@ func replayedTopics(p *plan.Plan) (topics []string) {
 // check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
 func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan.Produce) error {
 	var masked []*plan.Produce
+	var doubts []capture.Doubt
 	sources := map[*plan.Produce]datafile.Source{}
 	for _, flow := range flows {
 		flow.Replay.Secret, flow.Replay.SkipUnmaskable, flow.Replay.AllowCopies = c.flags.secret, c.flags.skip, c.flags.allowCopies
@@ -133,10 +141,13 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 		if err != nil {
 			return err
 		}
-		sources[flow] = source
+		sources[flow], doubts = source, append(doubts, replayDoubts(flow, &source.Selection.Metadata)...)
 		if flow.Masks() {
 			masked = append(masked, flow)
 		}
+	}
+	if len(doubts) > 0 {
+		c.notes = append(c.notes, plan.Problem{Pos: flows[0].Pos, Message: "for a replay to another registry, " + capture.AskFormats(doubts...).Error()})
 	}
 	if len(masked) == 0 {
 		return nil
@@ -150,20 +161,20 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 	index := mask.Index{}
 	if mask.Searches(rules, c.flags.allowCopies) {
 		collect := &mask.Audit{Pass: mask.Collect, Skip: c.flags.skip, Index: index}
-		for _, flow := range masked {
-			if _, _, err := c.applyMasks(ctx, flow, sources[flow], collect); err != nil {
-				return err
-			}
+		if _, err := c.applyMasks(ctx, masked, sources, collect); err != nil {
+			return err
 		}
 	}
 	audit := &mask.Audit{Pass: mask.Survey, Skip: c.flags.skip, Index: index}
 	c.surveys = append(c.surveys, audit)
+	counts, err := c.applyMasks(ctx, masked, sources, audit)
+	if err != nil {
+		return err
+	}
+
 	var emptied error
-	for _, flow := range masked {
-		masker, kept, err := c.applyMasks(ctx, flow, sources[flow], audit)
-		if err != nil {
-			return err
-		}
+	for i, flow := range masked {
+		masker, kept := audit.Maskers[i], counts[i]
 		if kept == 0 {
 			emptied = cmp.Or(emptied, fmt.Errorf("no record of topic %s can be masked: %w", flow.Replay.Topic, masker.WhyOmitted()))
 			continue
@@ -222,25 +233,33 @@ func (c *replayCheck) each(ctx context.Context, flow *plan.Produce, source dataf
 	return nil
 }
 
-// applyMasks gives all records of a flow to an audit, and counts those that it keeps.
-func (c *replayCheck) applyMasks(ctx context.Context, flow *plan.Produce, source datafile.Source, audit *mask.Audit) (*mask.Masker, int64, error) {
-	masker, err := gen.NewMasker(flow, source.Selection.Metadata)
-	if err != nil {
-		return nil, 0, err
-	}
-	if err := masker.CheckDoubts(); err != nil {
-		return nil, 0, err
-	}
-	audit.Maskers = append(audit.Maskers, masker)
-	var kept int64
-	err = c.each(ctx, flow, source, func(r *capture.Record) error {
-		keep, err := audit.Apply(masker, r)
-		if keep {
-			kept++
+// applyMasks gives an audit a masker for each flow, and then all records. It counts those that the audit keeps of each flow.
+func (c *replayCheck) applyMasks(ctx context.Context, flows []*plan.Produce, sources map[*plan.Produce]datafile.Source, audit *mask.Audit) ([]int64, error) {
+	for _, flow := range flows {
+		masker, err := gen.NewMasker(flow, sources[flow].Selection.Metadata)
+		if err != nil {
+			return nil, err
 		}
-		return err
-	})
-	return masker, kept, err
+		audit.Maskers = append(audit.Maskers, masker)
+	}
+	if err := mask.CheckDoubts(audit.Maskers); err != nil {
+		return nil, err
+	}
+
+	kept := make([]int64, len(flows))
+	for i, flow := range flows {
+		err := c.each(ctx, flow, sources[flow], func(r *capture.Record) error {
+			keep, err := audit.Apply(audit.Maskers[i], r)
+			if keep {
+				kept[i]++
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return kept, nil
 }
 
 // tryFields tries the generators of a flow's fields on the first of the records that masking keeps.

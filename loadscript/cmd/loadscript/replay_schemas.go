@@ -22,15 +22,13 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	if err := m.Declare(replay.Topic, c.declared); err != nil {
 		return source, err
 	}
-	if m.Registry && !m.Judged {
+	isJudged := m.Parts[capture.Key].Judged && m.Parts[capture.Value].Judged
+	if m.Registry && !isJudged {
 		if err := c.catalog(ctx, flow, source, schema.Recatalog(replay.Topic, *m)); err != nil {
 			return source, err
 		}
 	}
-	replay.HasSchemas = len(m.Schemas) > 0
-	if !replay.HasSchemas {
-		replay.KeptIDs = keptIDs(flow, source.Selection)
-	}
+	replay.HasSchemas, replay.KeptIDs = len(m.Schemas) > 0, keptIDs(flow, source.Selection)
 	if !m.Registry && c.registry != nil {
 		if err := c.assumeSchemas(ctx, flow, source); err != nil {
 			return source, err
@@ -38,30 +36,38 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	}
 
 	for _, p := range schema.ReplayedParts(flow) {
-		doubt := m.Doubt(replay.Topic, p)
-		if doubt != nil {
-			c.notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: "for a replay to another registry, " + doubt.Error()})
-		}
 		if m.Parts[p].Unchecked {
-			replay.Doubt = doubt
+			replay.Doubt = capture.AskFormats(replayDoubts(flow, m)...)
+		}
+		if warning := m.Contradiction(replay.Topic, p); warning != "" {
+			c.notes, replay.Notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: warning, Warning: true}), append(replay.Notes, warning)
 		}
 	}
 	flow.Value.File = &plan.File{Records: flow.Value.File.Records, Source: [][]byte{source.Encode()}}
 	return source, nil
 }
 
-// keptIDs returns plan.Replay.KeptIDs for a capture without schemas.
+// replayDoubts returns the doubts about the parts that a flow sends.
+func replayDoubts(flow *plan.Produce, m *capture.Metadata) []capture.Doubt {
+	return m.Doubts(flow.Replay.Topic, schema.ReplayedParts(flow)...)
+}
+
+// keptIDs returns plan.Replay.KeptIDs.
 func keptIDs(flow *plan.Produce, captured *capture.Selection) (warning string) {
-	const why = "the capture has no schemas, and they may mean others on this cluster"
 	for _, p := range schema.ReplayedParts(flow) {
+		if captured.Metadata.HasSchema(p) {
+			continue
+		}
+		why := fmt.Sprintf("the capture has no schemas of the %ss, and their IDs may mean others on this cluster", p)
 		ids, part := captured.IDs[p], captured.Metadata.Parts[p]
 		// Masking has asked for the format of the keys, and the pseudonym of a small integer can begin like a schema ID.
 		isMasked := p == capture.Key && flow.Replay.MaskedKeys
 		areIntegers := part.Format == capture.Binary || isMasked || (captured.Metadata.Registry && part.Unresolved == "")
-		switch flag := (capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}).Flag(); {
+		switch {
 		case ids.Likely:
 			return why
 		case ids.Possible && !areIntegers:
+			flag := capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag()
 			warning = fmt.Sprintf("%s; if the %ss are integers, pass %s", why, p, flag)
 		}
 	}
@@ -117,39 +123,62 @@ func (o *runOptions) resolveSchemas(ctx context.Context, p *plan.Plan) error {
 		}
 		return nil
 	}
-	for _, s := range p.Scenarios {
-		for i := range s.Produce {
-			if err := o.translate(ctx, &s.Produce[i]); err != nil {
-				return fmt.Errorf("nothing was sent: %w", err)
-			}
-		}
+	if err := o.translate(ctx, p); err != nil {
+		return fmt.Errorf("nothing was sent: %w", err)
 	}
 	return o.Registry.Register(ctx, p)
 }
 
-func (o *runOptions) translate(ctx context.Context, flow *plan.Produce) error {
-	if flow.Replay == nil {
-		return nil
+// translate checks all replays before it translates any, so that a refusal names all doubts and registers nothing.
+func (o *runOptions) translate(ctx context.Context, p *plan.Plan) error {
+	type replay struct {
+		flow     *plan.Produce
+		metadata *capture.Metadata
 	}
-	source, err := datafile.Decode(flow.Value.File.Source[0])
-	if err != nil {
-		return err
+	var translated []replay
+	var doubts []capture.Doubt
+	for _, flow := range replayFlows(p) {
+		source, err := datafile.Decode(flow.Value.File.Source[0])
+		if err != nil {
+			return err
+		}
+		if err := o.checkResolved(flow, source.Selection); err != nil {
+			return err
+		}
+		m := &source.Selection.Metadata
+		if m.Registry || o.RegisterSchemas {
+			translated, doubts = append(translated, replay{flow, m}), append(doubts, replayDoubts(flow, m)...)
+		}
 	}
-	m := &source.Selection.Metadata
+	for _, r := range translated {
+		changes := o.Registry.ChangesDoubtful(ctx, r.flow, r.metadata, o.RegisterSchemas)
+		if changes {
+			return capture.AskFormats(doubts...)
+		}
+	}
+
+	for _, r := range translated {
+		if err := o.Registry.Translate(ctx, r.flow, r.metadata, o.RegisterSchemas); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkResolved fails if a flow would send schema IDs that its capture lacks.
+func (o *runOptions) checkResolved(flow *plan.Produce, captured *capture.Selection) error {
+	m := &captured.Metadata
 	for _, p := range schema.ReplayedParts(flow) {
 		if m.Parts[p].Unresolved == "" || o.SkipTopicCheck {
 			continue
 		}
 		asIntegers := ""
-		if source.Selection.IDs[p].Possible && m.Parts[p].Format == "" {
+		if captured.IDs[p].Possible && m.Parts[p].Format == "" {
 			flag := capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag()
 			asIntegers = fmt.Sprintf(" pass %s if the %ss consist of integers;", flag, p)
 		}
 		return fmt.Errorf("%s lacks schemas of topic %s, because %s: capture with the --schema-registry that has them;%s or pass "+
 			"--skip-topic-check to send unknown IDs unchanged", flow.Value.Path, flow.Replay.Topic, m.Parts[p].Unresolved, asIntegers)
 	}
-	if !m.Registry && !o.RegisterSchemas {
-		return nil
-	}
-	return o.Registry.Translate(ctx, flow, m, o.RegisterSchemas)
+	return nil
 }

@@ -519,20 +519,21 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 		// answer is the format without which the replay is refused.
 		answer string
 	}{
-		"8 bytes in their own topic":    {"t-key", nil, avroLongs(8), ""},
-		"too few of them":               {"t-key", nil, slices.Repeat(avroLongs(7), 3), "schema"},
-		"8 bytes in a mirrored topic":   {"origin-key", nil, avroLongs(8), "schema"},
-		"12 bytes in a mirrored topic":  {"origin-key", nil, []string{twelve}, ""},
-		"several sizes":                 {"origin-key", nil, append(slices.Repeat([]string{large}, 120), small), ""},
-		"an integer with the ID":        {"t-key", []string{integer}, []string{large, large}, "schema"},
-		"after many with the ID":        {"Key", slices.Repeat([]string{integer}, 120), []string{small}, ""},
-		"8 bytes after many of them":    {"Key", slices.Repeat([]string{integer}, 120), []string{large}, "schema"},
-		"after many unknown IDs":        {"Key", wideIntegers(0), []string{small}, "binary"},
-		"8 bytes after huge integers":   {"t-key", wideIntegers(1), []string{large}, "schema"},
-		"beside a windowed key":         {"t-key", []string{integer + window}, []string{small, small}, ""},
-		"beside a truncated key":        {"t-key", []string{id1 + "\x02\x02\x02"}, slices.Repeat([]string{small}, 10), ""},
-		"beside integers that decode":   {"t-key", []string{large, integer}, []string{small}, "binary"},
-		"beside integers without an ID": {"Key", []string{id1[:4] + "\x00\x00\x00\x07"}, []string{small}, ""},
+		"8 bytes in their own topic":      {"t-key", nil, avroLongs(200), "schema"},
+		"other sizes in their own topic":  {"t-key", nil, []string{small, twelve}, ""},
+		"8 bytes in a mirrored topic":     {"origin-key", nil, avroLongs(8), "schema"},
+		"12 bytes in a mirrored topic":    {"origin-key", nil, []string{twelve}, ""},
+		"several sizes":                   {"origin-key", nil, append(slices.Repeat([]string{large}, 120), small), "schema"},
+		"an integer with the ID":          {"t-key", []string{integer}, []string{large, large}, "schema"},
+		"after many with the ID":          {"Key", slices.Repeat([]string{integer}, 120), []string{small}, ""},
+		"8 bytes after many of them":      {"Key", slices.Repeat([]string{integer}, 120), []string{large}, "schema"},
+		"after many unknown IDs":          {"Key", wideIntegers(0), []string{small}, "binary"},
+		"8 bytes after huge integers":     {"t-key", wideIntegers(1), []string{large}, "schema"},
+		"beside a windowed key":           {"t-key", []string{integer + window}, []string{small, small}, ""},
+		"beside a truncated key":          {"t-key", []string{id1 + "\x02\x02\x02"}, slices.Repeat([]string{small}, 10), ""},
+		"beside one integer that decodes": {"t-key", []string{large}, []string{small}, "binary"},
+		"beside integers that decode":     {"t-key", []string{large, integer}, []string{small}, "binary"},
+		"beside integers without an ID":   {"Key", []string{id1[:4] + "\x00\x00\x00\x07"}, []string{small}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -551,31 +552,116 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
-func TestASubjectThatAcceptsAnyBytesConfirmsNoKeys(t *testing.T) {
+// The schema decodes every key and value, and has the topic's subjects.
+func TestSeveralIntegersAreDoubtfulInAKeyOrWithoutOtherEvidence(t *testing.T) {
 	t.Parallel()
-	source := listRegistry(t, registered{Subject: "t-key", Schema: `{"type":"fixed","name":"F","size":3}`})
-	newTopicCluster(t, keyed(avroLongs(100)...)...).expect(replayDir{t, t.TempDir()}.capture()+source, plan.ExitPass, doubt)
+	// As integers, that is a Long and a window's start.
+	const several, other = "\x00\x00\x00\x00\x01\x14\x00\x07\x00\x00\x01\x8b\xcf\xe5\x68\x00", "\x00\x00\x00\x00\x01\x02a"
+	for name, c := range map[string]struct {
+		subject string
+		records []*kgo.Record
+		want    string
+	}{
+		"keys":                 {"t-key", keyed(several), "t:key=schema"},
+		"keys beside others":   {"t-key", keyed(several, other), "t:key=schema"},
+		"values":               {"t-value", []*kgo.Record{kgo.StringRecord(several)}, "t:value=schema"},
+		"values beside others": {"t-value", []*kgo.Record{kgo.StringRecord(several), kgo.StringRecord(other)}, ""},
+	} {
+		source := listRegistry(t, registered{Subject: c.subject, Schema: `"bytes"`})
+		said := newTopicCluster(t, c.records...).expect(replayDir{t, t.TempDir()}.capture()+source, plan.ExitPass, "1 schema")
+		if got := regexp.MustCompile(`t:\w+=schema`).FindString(said); got != c.want {
+			t.Errorf("%s: the capture asks for %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestARefusalNamesAllDoubts(t *testing.T) {
+	t.Parallel()
+	long, d := avroLongs(1)[0], replayDir{t, t.TempDir()}
+	c, source := newTopicCluster(t, kgo.KeyStringRecord(long, long)), listRegistry(t, registered{Subject: "t-key", Schema: `"long"`})
+	client := c.client(kgo.DefaultProduceTopic("u"))
+	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "u")
+	if err := errors.Join(err, client.ProduceSync(t.Context(), kgo.KeyStringRecord(long, "v")).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	const keys, all = " --read-as t:key=schema --read-as u:key=schema", " --read-as t:key=schema --read-as t:value=schema --read-as u:key=schema"
+	c.expect(d.capture()+" u --mask key", plan.ExitConfig, "pass"+keys+";")
+	c.expect(d.capture()+" u --mask key"+source, plan.ExitConfig, "pass"+keys+";")
+	c.expect(d.capture()+" u"+source, plan.ExitPass, "pass"+all+";")
+
+	staging, target := stagingCluster(t, 1), listRegistry(t, avroRecord("other", "O"))+" --register-schemas"
+	staging.expect(d.run(`replay("c", mask = ["key"])`)+target, plan.ExitScript, "pass"+keys+";")
+	replay := d.run(`replay("c", speed = "max")`)
+	staging.expect(replay+target, plan.ExitConfig, "nothing was sent: .*pass"+all+";")
+	staging.expect(replay+source+" --register-schemas", plan.ExitConfig, "nothing was sent: .*pass"+all+";")
+	staging.expect(replay+target+all, plan.ExitPass, "")
+	if got := staging.records(); len(got) != 1 || string(got[0].Value) != long[:4]+"\x02"+long[5:] || string(got[0].Key) != long[:4]+"\x03"+long[5:] {
+		t.Errorf("got %+v, want the value with schema ID 2 and the key with 3", got)
+	}
+}
+
+func TestAFormatThatTheKeysContradictIsReported(t *testing.T) {
+	t.Parallel()
+	const integer, warning = "\x00\x00\x00\x00\x01\x00\x00\x87", "warning: despite --read-as t:key=schema, no schema decodes 2 keys"
+	source := listRegistry(t, registered{Subject: "t-key", Schema: `"long"`}) + " --read-as t:key=schema"
+	c, d := newTopicCluster(t, keyed(integer, integer, avroLongs(1)[0])...), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+source, plan.ExitPass, warning)
+	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+source, plan.ExitPass, warning)
+}
+
+func TestIntegersBesideKeysWithASchemaAreMaskedOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	source := listRegistry(t, registered{Subject: "t-key", Schema: `"long"`})
+	c, d := newTopicCluster(t, keyed("\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\x00\x00\x00\x01\x02")...), replayDir{t, t.TempDir()}
+	c.expect(d.capture()+source+" --mask key", plan.ExitConfig, doubt)
+	c.expect(d.capture()+source+" --mask key --read-as t:key=binary", plan.ExitPass, "")
+}
+
+func TestAFormatLeavesTheOtherPartAsItWasJudged(t *testing.T) {
+	t.Parallel()
+	var records []*kgo.Record
+	for i, value := range avroLongs(100) {
+		records = append(records, kgo.KeySliceRecord(binary.BigEndian.AppendUint64(nil, uint64(i)), []byte(value)))
+	}
+	d, source := replayDir{t, t.TempDir()}, listRegistry(t, registered{Subject: "t-value", Schema: `"long"`})
+	// The pseudonyms of the keys begin like many IDs.
+	newTopicCluster(t, records...).expect(d.capture()+source+" --mask key", plan.ExitPass, "t:value=schema")
+	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+listRegistry(t)+" --register-schemas --read-as t:value=schema", plan.ExitPass, "")
+}
+
+func TestRareUnknownIDsAreReportedBesideTheSchemasOfTheOtherPart(t *testing.T) {
+	t.Parallel()
+	records := keyed(append(slices.Repeat([]string{"k"}, 200), string(avroData(7, "a")))...)
+	for _, r := range records {
+		r.Value = avroData(1, "text")
+	}
+	d, registry := replayDir{t, t.TempDir()}, listRegistry(t, avroRecord("t-value", "U", "name"))
+	newTopicCluster(t, records...).expect(d.capture()+registry, plan.ExitPass, "")
+	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+registry, plan.ExitPass, `no\s+schemas\s+of\s+the\s+keys`)
 }
 
 // Release 0.9 stored each schema that decoded its samples, and no judgment of it.
 func TestTheSchemasOfAnOldCaptureAreJudgedAtTheReplay(t *testing.T) {
 	t.Parallel()
 	const small, integer = "\x00\x00\x00\x00\x01\x02", "\x00\x00\x00\x00\x01\x00\x00\x87"
-	var strided []string
-	for i := range uint64(100) {
-		strided = append(strided, string(binary.BigEndian.AppendUint64(nil, 0x01818001+256*i)))
+	strided := func(stride uint64) (keys []string) {
+		for i := range uint64(100) {
+			keys = append(keys, string(binary.BigEndian.AppendUint64(nil, 0x01818001+stride*i)))
+		}
+		return keys
 	}
 	for name, c := range map[string]struct {
 		subject          string
 		integers, framed []string
-		doubtful         bool
+		answer           string
 	}{
-		"integers that decode": {"u-key", avroLongs(20), nil, true},
-		"a stale subject":      {"t-key", append(avroLongs(20), integer), nil, true},
-		"both":                 {"t-key", append(avroLongs(1), integer), []string{small}, true},
-		"every 256th integer":  {"t-key", strided, nil, true},
-		"8 bytes":              {"t-key", nil, avroLongs(20), false},
-		"a mirrored topic":     {"u-key", nil, append(avroLongs(1), small), false},
+		"integers that decode": {"u-key", avroLongs(20), nil, "binary"},
+		"a stale subject":      {"t-key", append(avroLongs(20), integer), nil, "binary"},
+		"both":                 {"t-key", append(avroLongs(1), integer), []string{small}, "binary"},
+		"every 256th integer":  {"t-key", strided(256), nil, "binary"},
+		"every 65,536th":       {"t-key", strided(65_536), nil, "binary"},
+		"8 bytes":              {"t-key", nil, avroLongs(20), "schema"},
+		"a mirrored topic":     {"u-key", nil, []string{small}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -584,9 +670,9 @@ func TestTheSchemasOfAnOldCaptureAreJudgedAtTheReplay(t *testing.T) {
 			d.writeCapture(capture.Metadata{Registry: true, Schemas: []capture.Schema{stored}}, slices.Concat(c.integers, c.framed))
 
 			replay := d.run(`replay("c", speed = "max")`) + listRegistry(t, avroRecord("other", "O")) + " --register-schemas"
-			if c.doubtful {
+			if c.answer != "" {
 				staging.expect(replay, plan.ExitConfig, doubt)
-				replay += " --read-as t:key=binary"
+				replay += " --read-as t:key=" + c.answer
 			}
 			staging.expect(replay, plan.ExitPass, "")
 			staging.expectKeys(c.integers, c.framed)
@@ -755,6 +841,11 @@ func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
 	stagingCluster(t, 1).expect(d.run(`replay("c", mask = ["value.id"])`)+registry, plan.ExitScript, refusal)
 	c.expect(d.capture()+registry+" --mask key", plan.ExitConfig, "--read-as t:key=binary")
 	c.expect(d.capture()+registry+" --mask key --mask value.id --read-as t:key=binary", plan.ExitPass, "unmasked in topic t: value.name")
+
+	// Keys that decode need only their format.
+	decodable := listRegistry(t, registered{Subject: "t-key", Schema: `{"type":"fixed","name":"F","size":11}`})
+	c.expect(d.capture()+decodable+" --mask value.id", plan.ExitConfig, "has a schema, pass --read-as t:key=schema")
+	c.expect(d.capture()+decodable+" --mask value.id --read-as t:key=schema", plan.ExitPass, "")
 
 	// The other keys do not excuse a message that has room for a copy.
 	mixed := newTopicCluster(t, append(records(), kgo.KeyStringRecord(id1+"\x2a\x08Adaline0", value))...)

@@ -69,7 +69,7 @@ type Replay struct {
 	// SchemaDependent is a path whose originals could be sent if the capture, which has no schemas, is from a cluster with
 	// other schema IDs. It is empty if there is none, or the user accepts that risk.
 	SchemaDependent string `json:"-"`
-	// KeptIDs is the warning for another cluster if the flow sends what can be schema IDs, and the capture has no schemas.
+	// KeptIDs is the warning for another cluster if the flow sends what can be schema IDs in a part without schemas.
 	KeptIDs string `json:"-"`
 	// Doubt says that the flow sends data unchanged that can have schema IDs which the capture lacks. It is nil otherwise.
 	Doubt error `json:"-"`

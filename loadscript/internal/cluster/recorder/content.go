@@ -72,10 +72,10 @@ func (c *content) maskWith(opts Options, cataloged *content, pass mask.Pass, ind
 	for _, name := range opts.Topics {
 		masker := mask.New(mask.Options{Topic: name, Rules: opts.Mask, Secret: opts.Secret, Metadata: cataloged.topics[name].metadata(),
 			AllowCopies: opts.AllowCopies})
-		if err := masker.CheckDoubts(); err != nil {
-			return fmt.Errorf("%w: %w", ErrMask, err)
-		}
 		c.topics[name].masker, c.audit.Maskers = masker, append(c.audit.Maskers, masker)
+	}
+	if err := mask.CheckDoubts(c.audit.Maskers); err != nil {
+		return fmt.Errorf("%w: %w", ErrMask, err)
 	}
 	return nil
 }
@@ -172,6 +172,7 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 	// A failure leaves topics out of the result, and each of those gets a note.
 	configs, _ := r.admin.DescribeTopicConfigs(ctx, r.topics.Names()...)
 	all := map[string]capture.Metadata{}
+	var doubts []capture.Doubt
 	for _, name := range r.topics.Names() {
 		t := r.content.topics[name]
 		m := t.metadata()
@@ -194,11 +195,14 @@ func (r *recorder) metadata(ctx context.Context) map[string]capture.Metadata {
 				note("topic %s: %s, so a replay cannot translate them; if they are schema IDs, check that it is the registry of this cluster",
 					name, unresolved)
 			}
-			if doubt := m.Doubt(name, p); doubt != nil {
-				note("for a replay to another registry, %v", doubt)
+			if warning := m.Contradiction(name, p); warning != "" {
+				r.result.Warnings = append(r.result.Warnings, warning)
 			}
 		}
-		all[name] = m
+		all[name], doubts = m, append(doubts, m.Doubts(name, capture.Key, capture.Value)...)
+	}
+	if len(doubts) > 0 {
+		note("for a replay to another registry, %v", capture.AskFormats(doubts...))
 	}
 	return all
 }

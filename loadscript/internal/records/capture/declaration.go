@@ -49,7 +49,7 @@ func ParseDeclarations(texts, topics []string) (list []Declaration, err error) {
 	return list, nil
 }
 
-// Declare sets the formats of a topic, whose schemas must then be judged again. It fails for one that contradicts the format
+// Declare sets the formats of a topic's parts, which must then be judged again. It fails for one that contradicts the format
 // with which the topic was captured.
 func (m *Metadata) Declare(topic string, list []Declaration) error {
 	for _, d := range list {
@@ -59,7 +59,7 @@ func (m *Metadata) Declare(topic string, list []Declaration) error {
 		case part.Format != "":
 			return fmt.Errorf("the capture was made with %s: capture again with %s", Declaration{topic, d.Part, part.Format}.Flag(), d.Flag())
 		default:
-			part.Format, m.Judged = d.Format, false
+			part.Format, part.Judged = d.Format, false
 		}
 	}
 	return nil

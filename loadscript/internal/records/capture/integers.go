@@ -1,10 +1,6 @@
 package capture
 
-import (
-	"bytes"
-	"fmt"
-	"slices"
-)
+import "bytes"
 
 // IntegerSize is the length of a key or value from Kafka's LongSerializer. From 2^24 on, it begins like a schema ID.
 const IntegerSize = 8
@@ -65,22 +61,3 @@ func (e *Endings) LookEncoded() bool { return e.Encoded > 9*e.integers }
 
 // AreIntegers reports whether there is such data, and it does not look encoded.
 func (e *Endings) AreIntegers() bool { return e.integers > 0 && !e.LookEncoded() }
-
-// Doubt says that a part can be integers as well as data with schema IDs, and how to settle that. It returns nil if there is
-// no doubt.
-func (m *Metadata) Doubt(topic string, p Part) error {
-	switch i := slices.IndexFunc(m.Schemas, func(s Schema) bool { return s.Part == p && s.Doubtful }); {
-	case i >= 0:
-		return AskFormat(topic, p, "the "+m.Schemas[i].String())
-	case m.Parts[p].Unchecked:
-		return AskFormat(topic, p, "a schema ID")
-	}
-	return nil
-}
-
-// AskFormat returns the error for a part that can be integers, or have the named schema.
-func AskFormat(topic string, p Part, schema string) error {
-	return fmt.Errorf("some %ss of topic %s can be integers, or have %s: pass %s if LongSerializer or the like wrote them, or %s if a "+
-		"schema registry's serializer did; if both did, capture their time ranges separately",
-		p, topic, schema, Declaration{topic, p, Binary}.Flag(), Declaration{topic, p, WithSchema}.Flag())
-}

@@ -25,8 +25,6 @@ type Metadata struct {
 	Registry bool                `json:"registry,omitempty"`
 	Schemas  []Schema            `json:"schemas,omitempty"`
 	Parts    [Parts]PartMetadata `json:"parts,omitzero"`
-	// Judged says that Schemas and Parts tell what is proven and what is in doubt. Those of release 0.9 do not.
-	Judged bool `json:"judged,omitempty"`
 }
 
 // PartMetadata says how far the schemas cover the keys or the values.
@@ -35,8 +33,12 @@ type PartMetadata struct {
 	Unresolved string `json:"unresolved,omitempty"`
 	// Unchecked says that data of an integer's size can have schemas that the capture lacks: it has too many IDs to look up,
 	// or it looks encoded.
-	Unchecked bool   `json:"unchecked,omitempty"`
+	Unchecked bool `json:"unchecked,omitempty"`
+	// Undecoded counts the data that CanBeIntegers, and has no schema that decodes it.
+	Undecoded int64  `json:"undecoded,omitempty"`
 	Format    Format `json:"format,omitempty"`
+	// Judged says that the metadata tells what is proven and what is in doubt in this format. That of release 0.9 does not.
+	Judged bool `json:"judged,omitempty"`
 }
 
 // Resolve returns the schema of a SchemaID, or nil.
@@ -46,6 +48,11 @@ func (m *Metadata) Resolve(p Part, id []byte) *Schema {
 		return nil
 	}
 	return &m.Schemas[i]
+}
+
+// HasSchema reports whether a part has any schema.
+func (m *Metadata) HasSchema(p Part) bool {
+	return slices.ContainsFunc(m.Schemas, func(s Schema) bool { return s.Part == p })
 }
 
 // Schema is a schema of a topic's keys or values.

@@ -114,10 +114,10 @@ func (a *Audit) Judge() (f Findings, err error) {
 			return f, fmt.Errorf("no captured record has %q: correct the path", rule.Name)
 		}
 	}
+	if err := a.checkFormats(); err != nil {
+		return f, err
+	}
 	for _, m := range a.Maskers {
-		if err := m.checkFormats(); err != nil {
-			return f, err
-		}
 		if m.skipped > 0 {
 			a.reportOmissions(m, &f, fmt.Sprintf("--skip-unmaskable omits %d of %s; %v", m.skipped, m.records(), m.firstSkip))
 		}

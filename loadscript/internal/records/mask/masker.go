@@ -225,7 +225,7 @@ func (m *Masker) maskUndecodable(r *capture.Record, p capture.Part, reason error
 	whole := slices.IndexFunc(rules, (*activeRule).replacesWhole)
 	switch {
 	case whole >= 0 && !m.opts.Metadata.NeedsSchema(r, p):
-		m.doubts[p].replacedID = m.doubts[p].replacedID || capture.HasIDOrIsInteger(*data)
+		m.noteReplaced(p, *data)
 		*data, err = m.replaceRaw(rules[whole], *data)
 		return replacedWhole, err
 	case m.strict || slices.ContainsFunc(rules, func(r *activeRule) bool { return !r.Edit }):

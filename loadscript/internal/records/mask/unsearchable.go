@@ -65,17 +65,21 @@ func (a *Audit) checkUndecodable() error {
 	}
 
 	for _, m := range a.Maskers {
-		for p, count := range m.undecodable {
-			if count == 0 {
+		for p := range capture.Parts {
+			if m.undecodable[p] == 0 {
 				continue
 			}
 			_, at := m.child(nil, m.places[p], []byte(undecodable))
-			if !at.allowsCopies {
-				return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
-					"if that data has a schema, capture with the --schema-registry that has it; otherwise mask %s too, or, if it is not personal, "+
-					"keep it with %s", m.opts.Topic, text.Plural(count, "binary "+m.places[p].name), hider.Name,
-					quote(m.places[p].withTopic()), allowFlag(at))
+			if at.allowsCopies {
+				continue
 			}
+			remedy := "capture with the --schema-registry that has it"
+			if m.opts.Metadata.HasDoubtfulSchema(p) {
+				remedy = "pass " + capture.Doubt{Topic: m.opts.Topic, Part: p}.Flag(capture.WithSchema)
+			}
+			return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
+				"if that data has a schema, %s; otherwise mask %s too, or, if it is not personal, keep it with %s", m.opts.Topic,
+				text.Plural(m.undecodable[p], "binary "+m.places[p].name), hider.Name, remedy, quote(m.places[p].withTopic()), allowFlag(at))
 		}
 	}
 	return nil

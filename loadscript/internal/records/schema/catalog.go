@@ -21,10 +21,6 @@ const (
 	maxCatalogText = 16 << 20
 )
 
-// convincingStarts is how many different bytes must follow an ID in 8-byte data before that confirms the topic's subject. Avro's
-// numbers differ there first. Integers that do are far apart, and only one in eight of them is also an Avro number.
-const convincingStarts = 8
-
 // Catalog collects the schemas of a topic's records. Other binary data can start like a schema ID, and another registry
 // can have the same ID, so a schema counts only if it decodes most of its samples, and is doubtful if chance can explain
 // that. It is not safe for concurrent use.
@@ -32,7 +28,7 @@ type Catalog struct {
 	// registry is nil if the catalog has only the schemas of a capture.
 	registry *Registry
 	topic    string
-	// metadata has the declared formats.
+	// metadata has the declared formats, and the parts that are already judged.
 	metadata capture.Metadata
 	parts    [capture.Parts]catalogPart
 	text     int
@@ -46,11 +42,12 @@ type catalogPart struct {
 	missing map[idClass]int
 	// likely counts the records with a likely ID, and unknown those of them without an entry.
 	records, likely, unknown int64
-	// hasUndecoded says that some data of an integer's size begins with the magic byte, and has no schema that decodes it.
-	// unchecked says that the small ID of some was not looked up.
-	hasUndecoded, unchecked bool
-	// undecoded describes that data, and endings all of its size.
-	undecoded, endings capture.Endings
+	// undecoded is that of capture.PartMetadata.
+	undecoded int64
+	// unchecked says that the small ID of some data of an integer's size was not looked up.
+	unchecked bool
+	// endings describes all data of that size, and undecodedEndings that which no schema decodes.
+	endings, undecodedEndings capture.Endings
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
 	latest []byte
 }
@@ -62,12 +59,11 @@ type catalogEntry struct {
 	capture.Schema
 	parsed           *schema.Schema
 	samples, decoded int
-	// own says that the schema has the subject of the topic's part, and proven that it decodes data that cannot be integers.
-	own, proven bool
-	// fitsInteger says that it decodes data that can be one integer, and fitsSeveral data that can be more.
-	fitsInteger, fitsSeveral bool
-	// starts holds the bytes after the ID of 8-byte data that the schema decodes, but would reject with another last byte.
-	starts []byte
+	// proven says that the schema decodes data that cannot be integers.
+	proven bool
+	// fitsSerializer says that it decodes data that Kafka's serializers also write: one integer, or a key of several, such as a
+	// windowed one. fitsCustom says that it decodes a value of several integers, which only a custom serializer writes.
+	fitsSerializer, fitsCustom bool
 }
 
 // Catalog returns a catalog for a topic whose metadata has no schemas yet.
@@ -77,11 +73,11 @@ func (r *Registry) Catalog(topic string, m capture.Metadata) *Catalog {
 	return c
 }
 
-// Recatalog returns a catalog that judges the schemas of a capture again, and looks up no others.
+// Recatalog returns a catalog that judges the schemas of a capture's unjudged parts, and looks up no others.
 func Recatalog(topic string, m capture.Metadata) *Catalog {
 	c := newCatalog(topic, m)
 	for _, s := range m.Schemas {
-		s.Inline = false
+		s.Inline = false // Data that is now declared binary may have been its only inline use.
 		c.insert(s)
 	}
 	return c
@@ -98,32 +94,44 @@ func newCatalog(topic string, m capture.Metadata) *Catalog {
 // Err returns the first failure of the registry, after which the catalog is incomplete.
 func (c *Catalog) Err() error { return c.err }
 
+// entry returns the entry of the ID that data seems to have, or nil.
 func (c *Catalog) entry(ctx context.Context, p capture.Part, data, header []byte) *catalogEntry {
 	part, id := &c.parts[p], capture.SchemaID(data, header)
-	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == capture.IntegerSize}
 	e, known := part.entries[string(id)]
 	if known || id == nil || c.err != nil {
 		return e
 	}
-	// The latest schema of the part's own subject deserves a lookup even if other data has used them up.
-	if part.missing[class] >= maxFailedLookups && (c.registry == nil || !bytes.Equal(id, c.latestID(ctx, p))) {
-		part.unchecked = part.unchecked || (header == nil && capture.HasIDOrIsInteger(data))
-		return nil
-	}
 
-	s, found := capture.Schema{Part: p, ID: bytes.Clone(id)}, false
-	if c.registry != nil {
-		var err error
-		if found, err = c.registry.fetch(ctx, c.topic, &s); err != nil {
-			c.fail(p, err)
+	class := idClass{small: capture.LikelySchemaID(id, nil), integer: len(data) == capture.IntegerSize}
+	if part.missing[class] >= maxFailedLookups {
+		// The latest schema of the part's own subject deserves a lookup even if other data has used them up.
+		latest := c.latestID(ctx, p)
+		if !bytes.Equal(id, latest) {
+			part.unchecked = part.unchecked || (header == nil && capture.HasIDOrIsInteger(data))
 			return nil
 		}
 	}
-	if found {
+	e = c.lookUp(ctx, p, id)
+	if e == nil {
+		part.entries[string(id)] = nil
+		part.missing[class]++
+	}
+	return e
+}
+
+// lookUp adds the entry of an ID from the registry. It returns nil if there is none, or the catalog has failed.
+func (c *Catalog) lookUp(ctx context.Context, p capture.Part, id []byte) *catalogEntry {
+	if c.registry == nil {
+		return nil
+	}
+	s := capture.Schema{Part: p, ID: bytes.Clone(id)}
+	found, err := c.registry.fetch(ctx, c.topic, &s)
+	switch {
+	case err != nil:
+		c.fail(p, err)
+	case found:
 		return c.insert(s)
 	}
-	part.entries[string(id)] = nil
-	part.missing[class]++
 	return nil
 }
 
@@ -141,9 +149,6 @@ func (c *Catalog) insert(s capture.Schema) *catalogEntry {
 	}
 
 	e := &catalogEntry{Schema: s, parsed: parsed}
-	for subject := range s.Subjects {
-		e.own = e.own || unqualified(subject) == s.Part.Subject(c.topic)
-	}
 	c.parts[s.Part].entries[string(s.ID)] = e
 	return e
 }
@@ -152,10 +157,11 @@ func (c *Catalog) fail(p capture.Part, err error) {
 	c.err = fmt.Errorf("a %s schema of topic %s: %w", p, c.topic, err)
 }
 
-// latestID returns the capture.SchemaID of the latest version of a part's subject. It asks the registry only once.
+// latestID returns the capture.SchemaID of the latest version of a part's subject. It asks the registry only once, and
+// returns nil without one.
 func (c *Catalog) latestID(ctx context.Context, p capture.Part) []byte {
 	part := &c.parts[p]
-	if part.latest == nil {
+	if part.latest == nil && c.registry != nil {
 		v, _, err := c.registry.latest(ctx, p.Subject(c.topic))
 		if err != nil {
 			c.err = fmt.Errorf("the latest %s schema of topic %s: %w", p, c.topic, err)
@@ -210,7 +216,7 @@ func isRefusal(err error) bool {
 func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 	for p := range capture.Parts {
 		data, header, part := *r.Data(p), r.SchemaHeader(p), &c.parts[p]
-		if data == nil {
+		if data == nil || c.metadata.Parts[p].Judged {
 			continue
 		}
 		part.records++
@@ -243,29 +249,21 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
 	part.endings.Add(data)
 	decodes := e != nil && e.decodes(data, nil)
-	switch isOne := len(data) == capture.IntegerSize; {
-	case isOne && !decodes: // An integer is no evidence against a schema.
-		part.hasUndecoded = true
-		part.undecoded.Add(data)
-	case isOne:
-		e.fitsInteger = true
-		e.sample(true)
-		e.addStart(data)
-	case e != nil:
-		e.fitsSeveral = e.fitsSeveral || decodes
-		e.sample(decodes)
+	if !decodes {
+		part.undecoded++
+		part.undecodedEndings.Add(data)
 	}
-}
 
-// addStart notes 8 bytes that the schema decodes. They are no evidence if it accepts any last byte, as Avro's fixed does.
-func (e *catalogEntry) addStart(data []byte) {
-	start, last := data[len(e.ID)], len(data)-1
-	if len(e.starts) == convincingStarts || slices.Contains(e.starts, start) {
+	isOne := len(data) == capture.IntegerSize
+	switch {
+	case decodes && (isOne || e.Part == capture.Key):
+		e.fitsSerializer = true
+	case decodes:
+		e.fitsCustom = true
+	case e == nil || isOne: // An integer is no evidence against a schema.
 		return
 	}
-	if !e.decodes(append(data[:last:last], data[last]^0x80), nil) {
-		e.starts = append(e.starts, start)
-	}
+	e.sample(decodes)
 }
 
 func (e *catalogEntry) decodes(data, header []byte) bool {
@@ -290,39 +288,41 @@ func (c *Catalog) HasIntegers(p capture.Part) bool { return c.parts[p].endings.A
 // Metadata returns the topic's metadata with the schemas of the added records, and with what is unresolved or in doubt.
 func (c *Catalog) Metadata() capture.Metadata {
 	m := c.metadata
-	m.Schemas, m.Judged = nil, true
+	m.Schemas = slices.DeleteFunc(slices.Clone(m.Schemas), func(s capture.Schema) bool { return !m.Parts[s.Part].Judged })
 	for p := range capture.Parts {
-		part, result := &c.parts[p], &m.Parts[p]
-		schemas, unresolved := part.describe(p)
+		part, format := &c.parts[p], m.Parts[p].Format
+		if m.Parts[p].Judged {
+			continue
+		}
+		schemas, unresolved := part.describe(p, format)
 		// Fewer undecoded records than a tenth are more likely corrupt.
-		unchecked := part.unchecked || (part.undecoded.LookEncoded() && 10*int64(part.undecoded.Encoded) >= part.records)
+		unchecked := part.unchecked || (part.undecodedEndings.LookEncoded() && 10*int64(part.undecodedEndings.Encoded) >= part.records)
 
 		// A declared format leaves no doubt.
-		if result.Format != "" && unchecked {
+		if format != "" && unchecked {
 			unresolved, unchecked = fmt.Sprintf("the registry lacks or cannot decode many IDs of the %ss", p), false
 		}
 		for i := range schemas {
-			schemas[i].Doubtful = schemas[i].Doubtful && result.Format == ""
+			schemas[i].Doubtful = schemas[i].Doubtful && format == ""
 		}
-		m.Schemas, result.Unresolved, result.Unchecked = append(m.Schemas, schemas...), unresolved, unchecked
+		m.Schemas = append(m.Schemas, schemas...)
+		m.Parts[p] = capture.PartMetadata{Unresolved: unresolved, Unchecked: unchecked, Undecoded: part.undecoded, Format: format, Judged: true}
 	}
 	return m
 }
 
 // describe returns the part's schemas, and what they lack.
-func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unresolved string) {
+func (part *catalogPart) describe(p capture.Part, format capture.Format) (schemas []capture.Schema, unresolved string) {
 	if part.unknown > 0 {
 		unresolved = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
 	}
 	hasProven := slices.ContainsFunc(slices.Collect(maps.Values(part.entries)), func(e *catalogEntry) bool { return e != nil && e.proven })
-	hasSchemas := hasProven
 	for _, id := range slices.Sorted(maps.Keys(part.entries)) {
 		e := part.entries[id]
 		if e == nil || e.samples == 0 {
 			continue
 		}
-		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven, part.hasUndecoded)
-		hasSchemas = hasSchemas || (e.decodesMost() && !e.Doubtful)
+		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven)
 		if e.decodesMost() || e.Doubtful {
 			schemas = append(schemas, e.Schema)
 		}
@@ -332,6 +332,7 @@ func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unr
 	}
 
 	// In a part that has no schemas, a few records can start like an ID by chance.
+	hasSchemas := hasProven || format == capture.WithSchema
 	if !hasSchemas && 100*part.likely <= part.records {
 		return schemas, ""
 	}
@@ -341,13 +342,13 @@ func (part *catalogPart) describe(p capture.Part) (schemas []capture.Schema, unr
 func (e *catalogEntry) decodesMost() bool { return 2*e.decoded >= e.samples }
 
 // isDoubtful reports whether chance can explain data that the schema decodes. hasProven says that a schema of the same part is
-// proven, and hasUndecoded that the part has data of an integer's size that no schema decodes.
-func (e *catalogEntry) isDoubtful(hasProven, hasUndecoded bool) bool {
+// proven.
+func (e *catalogEntry) isDoubtful(hasProven bool) bool {
 	switch {
+	case e.fitsSerializer: // No evidence settles this, because a topic can change its serializer and keep its subject.
+		return true
 	case !e.decodesMost():
-		return e.proven || e.fitsInteger || e.fitsSeveral
-	case e.fitsInteger: // Its three bytes after the ID decode so often that only this schema's own evidence counts.
-		return hasUndecoded || !(e.proven || (e.own && len(e.starts) == convincingStarts))
+		return e.proven || e.fitsCustom
 	}
-	return !e.own && !hasProven
+	return !hasProven
 }

@@ -18,21 +18,22 @@ import (
 
 var errNotRegistered = errors.New("register it there, or pass --register-schemas")
 
+// ChangesDoubtful reports whether a replay would translate or register a schema that is doubtful, if it trusted that schema.
+func (r *Registry) ChangesDoubtful(ctx context.Context, flow *plan.Produce, m *capture.Metadata, register bool) bool {
+	return slices.ContainsFunc(m.Schemas, func(s capture.Schema) bool {
+		isReplayed := slices.Contains(ReplayedParts(flow), s.Part)
+		return isReplayed && s.Doubtful && (register || !r.hasUnderSameID(ctx, &s, flow.Topic.Name))
+	})
+}
+
 // Translate finds the captured schemas of a replay in this registry, and gives the flow their IDs. It changes the
-// registry only if register is set. A doubtful schema is an error, unless this registry has it under the same ID.
+// registry only if register is set. It omits doubtful schemas, so the caller checks ChangesDoubtful first.
 func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, m *capture.Metadata, register bool) error {
 	defer r.client.Close()
 	replay := flow.Replay
-	var schemas []capture.Schema
-	for _, s := range m.Schemas {
-		switch {
-		case !slices.Contains(ReplayedParts(flow), s.Part):
-		case !s.Doubtful:
-			schemas = append(schemas, s)
-		case !r.hasUnderSameID(ctx, &s, flow.Topic.Name):
-			return m.Doubt(replay.Topic, s.Part)
-		}
-	}
+	schemas := slices.DeleteFunc(slices.Clone(m.Schemas), func(s capture.Schema) bool {
+		return s.Doubtful || !slices.Contains(ReplayedParts(flow), s.Part)
+	})
 
 	replay.SchemaIDs = [capture.Parts]map[string][]byte{{}, {}}
 	// Versions are registered in their original order, which has passed the compatibility checks.
