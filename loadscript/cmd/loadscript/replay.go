@@ -70,6 +70,9 @@ type replayCheck struct {
 	notes    []plan.Problem
 	// surveys holds those of all replays.
 	surveys []*mask.Audit
+	// doubts holds those of all replays, and unchecked the replays with a part that is capture.PartMetadata.Unchecked.
+	doubts    []capture.Doubt
+	unchecked []*plan.Replay
 }
 
 func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
@@ -103,6 +106,8 @@ func (c *replayCheck) run(ctx context.Context, p *plan.Plan) (err error) {
 			}
 		}
 	}
+	c.reportDoubts(p)
+
 	if !replaces && (c.flags.secret != nil || c.flags.skip) {
 		return usagef(`--mask-secret-file and --skip-unmaskable mask nothing by themselves: write replay(…, mask = ["value.email"])`)
 	}
@@ -133,7 +138,6 @@ func replayedTopics(p *plan.Plan) (topics []string) {
 // check verifies that every record of a replay(…) can be masked, and that every path matches in one of its topics.
 func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan.Produce) error {
 	var masked []*plan.Produce
-	var doubts []capture.Doubt
 	sources := map[*plan.Produce]datafile.Source{}
 	for _, flow := range flows {
 		flow.Replay.Secret, flow.Replay.SkipUnmaskable, flow.Replay.AllowCopies = c.flags.secret, c.flags.skip, c.flags.allowCopies
@@ -141,13 +145,10 @@ func (c *replayCheck) check(ctx context.Context, s *plan.Scenario, flows []*plan
 		if err != nil {
 			return err
 		}
-		sources[flow], doubts = source, append(doubts, replayDoubts(flow, &source.Selection.Metadata)...)
+		sources[flow] = source
 		if flow.Masks() {
 			masked = append(masked, flow)
 		}
-	}
-	if len(doubts) > 0 {
-		c.notes = append(c.notes, plan.Problem{Pos: flows[0].Pos, Message: "for a replay to another registry, " + capture.AskFormats(doubts...).Error()})
 	}
 	if len(masked) == 0 {
 		return nil

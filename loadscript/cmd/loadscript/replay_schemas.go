@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/records/capture"
@@ -35,9 +36,10 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 		}
 	}
 
+	c.doubts = append(c.doubts, replayDoubts(flow, m)...)
 	for _, p := range schema.ReplayedParts(flow) {
 		if m.Parts[p].Unchecked {
-			replay.Doubt = capture.AskFormats(replayDoubts(flow, m)...)
+			c.unchecked = append(c.unchecked, replay)
 		}
 		if warning := m.Contradiction(replay.Topic, p); warning != "" {
 			c.notes, replay.Notes = append(c.notes, plan.Problem{Pos: flow.Pos, Message: warning, Warning: true}), append(replay.Notes, warning)
@@ -47,29 +49,50 @@ func (c *replayCheck) open(ctx context.Context, flow *plan.Produce) (datafile.So
 	return source, nil
 }
 
+// reportDoubts asks one question about all replays: in a note, and where the run must refuse a replay on another cluster.
+func (c *replayCheck) reportDoubts(p *plan.Plan) {
+	question := capture.AskFormats(c.doubts...)
+	if question == nil {
+		return
+	}
+	// With a registry, the run finds out whether the answer matters.
+	if c.registry == nil {
+		c.notes = append(c.notes, plan.Problem{Pos: replayFlows(p)[0].Pos, Message: "for a replay to another registry, " + question.Error()})
+	}
+	for _, replay := range c.unchecked {
+		replay.Doubt = question
+	}
+}
+
 // replayDoubts returns the doubts about the parts that a flow sends.
 func replayDoubts(flow *plan.Produce, m *capture.Metadata) []capture.Doubt {
 	return m.Doubts(flow.Replay.Topic, schema.ReplayedParts(flow)...)
 }
 
 // keptIDs returns plan.Replay.KeptIDs.
-func keptIDs(flow *plan.Produce, captured *capture.Selection) (warning string) {
+func keptIDs(flow *plan.Produce, captured *capture.Selection) string {
+	var kept []string
+	var doubts []capture.Doubt
 	for _, p := range schema.ReplayedParts(flow) {
-		if captured.Metadata.HasSchema(p) {
-			continue
-		}
-		why := fmt.Sprintf("the capture has no schemas of the %ss, and their IDs may mean others on this cluster", p)
 		ids, part := captured.IDs[p], captured.Metadata.Parts[p]
 		// Masking has asked for the format of the keys, and the pseudonym of a small integer can begin like a schema ID.
 		isMasked := p == capture.Key && flow.Replay.MaskedKeys
 		areIntegers := part.Format == capture.Binary || isMasked || (captured.Metadata.Registry && part.Unresolved == "")
 		switch {
+		case captured.Metadata.HasSchema(p):
 		case ids.Likely:
-			return why
+			kept = append(kept, p.String()+"s")
 		case ids.Possible && !areIntegers:
-			flag := capture.Declaration{Topic: flow.Replay.Topic, Part: p, Format: capture.Binary}.Flag()
-			warning = fmt.Sprintf("%s; if the %ss are integers, pass %s", why, p, flag)
+			kept, doubts = append(kept, p.String()+"s"), append(doubts, capture.Doubt{Topic: flow.Replay.Topic, Part: p})
 		}
+	}
+	if len(kept) == 0 {
+		return ""
+	}
+
+	warning := fmt.Sprintf("the capture has no schemas of the %s, and their IDs may mean others on this cluster", strings.Join(kept, " or "))
+	if len(doubts) > 0 {
+		warning += "; for integers, pass " + strings.Join(capture.Flags(doubts, capture.Binary), " ")
 	}
 	return warning
 }
@@ -129,7 +152,7 @@ func (o *runOptions) resolveSchemas(ctx context.Context, p *plan.Plan) error {
 	return o.Registry.Register(ctx, p)
 }
 
-// translate checks all replays before it translates any, so that a refusal names all doubts and registers nothing.
+// translate checks all replays before it translates any, so that its refusals name all doubts and precede any registration.
 func (o *runOptions) translate(ctx context.Context, p *plan.Plan) error {
 	type replay struct {
 		flow     *plan.Produce
@@ -151,7 +174,10 @@ func (o *runOptions) translate(ctx context.Context, p *plan.Plan) error {
 		}
 	}
 	for _, r := range translated {
-		changes := o.Registry.ChangesDoubtful(ctx, r.flow, r.metadata, o.RegisterSchemas)
+		changes, err := o.Registry.ChangesDoubtful(ctx, r.flow, r.metadata, o.RegisterSchemas)
+		if err != nil {
+			return err
+		}
 		if changes {
 			return capture.AskFormats(doubts...)
 		}

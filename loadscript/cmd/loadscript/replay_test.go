@@ -552,52 +552,75 @@ func TestKeysWithASchemaAreTranslatedBesideIntegers(t *testing.T) {
 	}
 }
 
-// The schema decodes every key and value, and has the topic's subjects.
-func TestSeveralIntegersAreDoubtfulInAKeyOrWithoutOtherEvidence(t *testing.T) {
+// The schema decodes all data, and has the topic's subject.
+func TestSeveralIntegersAreDoubtfulDespiteAllEvidence(t *testing.T) {
 	t.Parallel()
 	// As integers, that is a Long and a window's start.
 	const several, other = "\x00\x00\x00\x00\x01\x14\x00\x07\x00\x00\x01\x8b\xcf\xe5\x68\x00", "\x00\x00\x00\x00\x01\x02a"
-	for name, c := range map[string]struct {
-		subject string
-		records []*kgo.Record
-		want    string
-	}{
-		"keys":                 {"t-key", keyed(several), "t:key=schema"},
-		"keys beside others":   {"t-key", keyed(several, other), "t:key=schema"},
-		"values":               {"t-value", []*kgo.Record{kgo.StringRecord(several)}, "t:value=schema"},
-		"values beside others": {"t-value", []*kgo.Record{kgo.StringRecord(several), kgo.StringRecord(other)}, ""},
+	for part, records := range map[string][]*kgo.Record{
+		"key": keyed(several, other), "value": {kgo.StringRecord(several), kgo.StringRecord(other)},
 	} {
-		source := listRegistry(t, registered{Subject: c.subject, Schema: `"bytes"`})
-		said := newTopicCluster(t, c.records...).expect(replayDir{t, t.TempDir()}.capture()+source, plan.ExitPass, "1 schema")
-		if got := regexp.MustCompile(`t:\w+=schema`).FindString(said); got != c.want {
-			t.Errorf("%s: the capture asks for %q, want %q", name, got, c.want)
-		}
+		source := listRegistry(t, registered{Subject: "t-" + part, Schema: `"bytes"`})
+		newTopicCluster(t, records...).expect(replayDir{t, t.TempDir()}.capture()+source, plan.ExitPass, "--read-as t:"+part+"=schema")
 	}
 }
 
 func TestARefusalNamesAllDoubts(t *testing.T) {
 	t.Parallel()
 	long, d := avroLongs(1)[0], replayDir{t, t.TempDir()}
-	c, source := newTopicCluster(t, kgo.KeyStringRecord(long, long)), listRegistry(t, registered{Subject: "t-key", Schema: `"long"`})
-	client := c.client(kgo.DefaultProduceTopic("u"))
-	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "u")
-	if err := errors.Join(err, client.ProduceSync(t.Context(), kgo.KeyStringRecord(long, "v")).FirstErr()); err != nil {
-		t.Fatal(err)
-	}
-	const keys, all = " --read-as t:key=schema --read-as u:key=schema", " --read-as t:key=schema --read-as t:value=schema --read-as u:key=schema"
+	source := listRegistry(t, registered{Subject: "t-key", Schema: `"long"`}, avroRecord("a-key", "K", "name"))
+	c := newTopicCluster(t, kgo.KeyStringRecord(long, long))
+	c.addTopic("u", keyed(long)...)
+	c.addTopic("a", keyed(string(avroData(2, "text")))...)
+	const keys, all = " --read-as t:key=FORMAT --read-as u:key=FORMAT", " --read-as t:key=FORMAT --read-as t:value=FORMAT --read-as u:key=FORMAT"
+	answers := strings.ReplaceAll(all, "FORMAT", "schema")
 	c.expect(d.capture()+" u --mask key", plan.ExitConfig, "pass"+keys+";")
 	c.expect(d.capture()+" u --mask key"+source, plan.ExitConfig, "pass"+keys+";")
-	c.expect(d.capture()+" u"+source, plan.ExitPass, "pass"+all+";")
+	c.expect(d.capture()+" u a"+source, plan.ExitPass, "pass"+all+";")
 
-	staging, target := stagingCluster(t, 1), listRegistry(t, avroRecord("other", "O"))+" --register-schemas"
+	staging, registry := stagingCluster(t, 1), listRegistry(t, avroRecord("other", "O"))
+	target := registry + " --register-schemas"
 	staging.expect(d.run(`replay("c", mask = ["key"])`)+target, plan.ExitScript, "pass"+keys+";")
 	replay := d.run(`replay("c", speed = "max")`)
 	staging.expect(replay+target, plan.ExitConfig, "nothing was sent: .*pass"+all+";")
+	// Topic a comes first and has no doubt, but the refused run has not registered its schema.
+	staging.expect(replay+registry+answers, plan.ExitConfig, "not found under subject a-key")
 	staging.expect(replay+source+" --register-schemas", plan.ExitConfig, "nothing was sent: .*pass"+all+";")
-	staging.expect(replay+target+all, plan.ExitPass, "")
-	if got := staging.records(); len(got) != 1 || string(got[0].Value) != long[:4]+"\x02"+long[5:] || string(got[0].Key) != long[:4]+"\x03"+long[5:] {
-		t.Errorf("got %+v, want the value with schema ID 2 and the key with 3", got)
+	staging.expect(replay+target+all, plan.ExitConfig, "write TOPIC:key=binary")
+	staging.expect(replay+target+answers, plan.ExitPass, "")
+	if got := staging.records(); len(got) != 1 || string(got[0].Value) != long[:4]+"\x03"+long[5:] || string(got[0].Key) != long[:4]+"\x04"+long[5:] {
+		t.Errorf("got %+v, want the value with schema ID 3 and the key with 4", got)
 	}
+
+	// These keys have too many IDs to look up.
+	c = newTopicCluster(t, keyed(wideIntegers(0)...)...)
+	c.addTopic("u", keyed(wideIntegers(0)...)...)
+	c.expect(d.capture()+" u"+source, plan.ExitPass, "pass"+keys+";")
+	stagingCluster(t, 1).expect(replay+target, plan.ExitConfig, "nothing was sent, because .*pass"+keys+";")
+}
+
+func (c topicCluster) addTopic(name string, records ...*kgo.Record) {
+	client := c.client(kgo.DefaultProduceTopic(name))
+	_, err := kadm.NewClient(client).CreateTopic(c.t.Context(), 1, 1, nil, name)
+	if err := errors.Join(err, client.ProduceSync(c.t.Context(), records...).FirstErr()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestAFailingRegistryIsNoDoubt(t *testing.T) {
+	t.Parallel()
+	d, source := replayDir{t, t.TempDir()}, listRegistry(t, registered{Subject: "t-key", Schema: `"long"`})
+	newTopicCluster(t, keyed(avroLongs(1)...)...).expect(d.capture()+source, plan.ExitPass, doubt)
+	denying := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	defer denying.Close()
+	stagingCluster(t, 1).expect(d.run(`replay("c")`)+" --schema-registry "+denying.URL, plan.ExitConfig, "nothing was sent: .*401")
+}
+
+func TestARareUnknownIDIsRefusedBesideADoubtfulSchema(t *testing.T) {
+	t.Parallel()
+	d, source := replayDir{t, t.TempDir()}, listRegistry(t, registered{Subject: "t-key", Schema: `"long"`})
+	newTopicCluster(t, keyed(append(avroLongs(200), string(avroData(7, "a")))...)...).expect(d.capture()+source, plan.ExitPass, doubt)
+	stagingCluster(t, 1).expect(d.run(`replay("c")`)+source, plan.ExitConfig, "lacks or denies the schema IDs of 1 of 201 keys")
 }
 
 func TestAFormatThatTheKeysContradictIsReported(t *testing.T) {
@@ -638,6 +661,9 @@ func TestRareUnknownIDsAreReportedBesideTheSchemasOfTheOtherPart(t *testing.T) {
 	d, registry := replayDir{t, t.TempDir()}, listRegistry(t, avroRecord("t-value", "U", "name"))
 	newTopicCluster(t, records...).expect(d.capture()+registry, plan.ExitPass, "")
 	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+registry, plan.ExitPass, `no\s+schemas\s+of\s+the\s+keys`)
+
+	newTopicCluster(t, keyed(append(slices.Repeat([]string{"k"}, 200), string(avroData(7, "ab")))...)...).expect(d.capture()+registry, plan.ExitPass, doubt)
+	stagingCluster(t, 1).expect(d.run(`replay("c")`)+registry, plan.ExitConfig, doubt)
 }
 
 // Release 0.9 stored each schema that decoded its samples, and no judgment of it.
@@ -729,12 +755,14 @@ func TestDeclaringIntegersDoesNotExcuseOtherUnknownIDs(t *testing.T) {
 	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+asBinary, plan.ExitPass, `IDs\s+of\s+topic\s+t\s+were\s+not\s+checked`)
 }
 
-func TestShortValuesWithZerosAreNotDoubtfulBesideOthers(t *testing.T) {
+func TestShortValuesWithZerosAreMaskedByTheirDeclaredFormat(t *testing.T) {
 	t.Parallel()
 	short, corrupt := avroData(1, "login", ""), make([]byte, 12)
 	source := listRegistry(t, avroRecord("Login", "Login", "kind", "note"), avroRecord("Signup", "Signup", "email"))
 	c := newTopicCluster(t, kgo.SliceRecord(short), kgo.SliceRecord(avroData(2, "ada@real.test")), kgo.SliceRecord(corrupt))
-	c.expect(replayDir{t, t.TempDir()}.capture()+source+" --mask value.email? --skip-unmaskable", plan.ExitPass, "omits 1 of 3 records")
+	masked := replayDir{t, t.TempDir()}.capture() + source + " --mask value.email? --skip-unmaskable"
+	c.expect(masked, plan.ExitConfig, "--read-as t:value=schema")
+	c.expect(masked+" --read-as t:value=schema", plan.ExitPass, "omits 1 of 3 records")
 }
 
 func TestADeclaredFormatIsHonouredOrRefused(t *testing.T) {
@@ -746,7 +774,7 @@ func TestADeclaredFormatIsHonouredOrRefused(t *testing.T) {
 	c.expect(d.capture()+source+" --read-as t:key=binary --read-as t:key=schema", plan.ExitConfig, "pass only one")
 	c.expect(d.capture()+source+" --read-as u:key=binary", plan.ExitConfig, "not the name of a captured topic")
 
-	// The declaration overrules even the topic's own subject.
+	// The key decodes with the schema of the topic's own subject.
 	c.expect(d.capture()+source, plan.ExitPass, "1 schema")
 	staging.expect(d.run(replay)+target+" --read-as t:key=binary", plan.ExitPass, "")
 	c.expect(d.capture()+source+" --read-as t:key=binary", plan.ExitPass, "")
@@ -844,7 +872,7 @@ func TestWindowedKeysArePassedOnOnlyOnRequestIfNumbersAreMasked(t *testing.T) {
 
 	// Keys that decode need only their format.
 	decodable := listRegistry(t, registered{Subject: "t-key", Schema: `{"type":"fixed","name":"F","size":11}`})
-	c.expect(d.capture()+decodable+" --mask value.id", plan.ExitConfig, "has a schema, pass --read-as t:key=schema")
+	c.expect(d.capture()+decodable+" --mask value.id", plan.ExitConfig, doubt)
 	c.expect(d.capture()+decodable+" --mask value.id --read-as t:key=schema", plan.ExitPass, "")
 
 	// The other keys do not excuse a message that has room for a copy.

@@ -32,16 +32,20 @@ func (m *Metadata) Doubts(topic string, parts ...Part) (doubts []Doubt) {
 	return doubts
 }
 
+// Flags returns the flags that settle all doubts with one format.
+func Flags(doubts []Doubt, f Format) (flags []string) {
+	for _, d := range doubts {
+		flags = append(flags, d.Flag(f))
+	}
+	slices.Sort(flags)
+	return slices.Compact(flags) // A script can replay a topic twice.
+}
+
 // AskFormats returns an error with the flags that settle all doubts, or nil if there are none.
 func AskFormats(doubts ...Doubt) error {
 	const mixed = "if both did, capture their time ranges separately"
-	var flags []string
-	for _, d := range doubts {
-		flags = append(flags, d.Flag(WithSchema))
-	}
-	slices.Sort(flags)
-	flags = slices.Compact(flags) // A script can replay a topic twice.
-
+	// The user must decide for each part, so these flags do not work as they stand.
+	flags := Flags(doubts, "FORMAT")
 	switch len(flags) {
 	case 0:
 		return nil
@@ -50,8 +54,8 @@ func AskFormats(doubts ...Doubt) error {
 		return fmt.Errorf("some %ss of topic %s can be integers, or have a schema ID: pass %s if LongSerializer or the like wrote them, "+
 			"or %s if a schema registry's serializer did; %s", d.Part, d.Topic, d.Flag(Binary), d.Flag(WithSchema), mixed)
 	}
-	return fmt.Errorf("some keys or values can be integers, or have a schema ID: if a schema registry's serializer wrote them, pass %s; "+
-		"write =binary instead for those that LongSerializer or the like wrote; %s", strings.Join(flags, " "), mixed)
+	return fmt.Errorf("some keys or values can be integers, or have a schema ID: pass %s; each FORMAT is %s if LongSerializer or the like "+
+		"wrote that data, or %s if a schema registry's serializer did; %s", strings.Join(flags, " "), Binary, WithSchema, mixed)
 }
 
 // Contradiction returns a warning if the user has declared that a part has schemas, and some of its data looks like integers
@@ -61,6 +65,7 @@ func (m *Metadata) Contradiction(topic string, p Part) string {
 	if part.Format != WithSchema || part.Undecoded == 0 {
 		return ""
 	}
-	return fmt.Sprintf("despite %s, no schema decodes %s; if the topic has integers, a replay to another registry corrupts those that "+
-		"decode by chance, so write =binary instead", Declaration{topic, p, WithSchema}.Flag(), text.Plural(int(part.Undecoded), p.String()))
+	return fmt.Sprintf("despite %s, no schema decodes %s: unless the registry lacks their schema, they are integers, and a replay to "+
+		"another registry corrupts any integer that decodes by chance; if all %ss are integers, capture and replay with =binary instead",
+		Declaration{topic, p, WithSchema}.Flag(), text.Plural(int(part.Undecoded), p.String()), p)
 }

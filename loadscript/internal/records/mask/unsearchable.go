@@ -2,6 +2,7 @@ package mask
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"unicode/utf8"
@@ -64,6 +65,9 @@ func (a *Audit) checkUndecodable() error {
 		return nil
 	}
 
+	// A part with a doubtful schema may need only its format, so that question comes first.
+	var refusal error
+	var doubts []capture.Doubt
 	for _, m := range a.Maskers {
 		for p := range capture.Parts {
 			if m.undecodable[p] == 0 {
@@ -73,14 +77,15 @@ func (a *Audit) checkUndecodable() error {
 			if at.allowsCopies {
 				continue
 			}
-			remedy := "capture with the --schema-registry that has it"
 			if m.opts.Metadata.HasDoubtfulSchema(p) {
-				remedy = "pass " + capture.Doubt{Topic: m.opts.Topic, Part: p}.Flag(capture.WithSchema)
+				doubts = append(doubts, capture.Doubt{Topic: m.opts.Topic, Part: p})
+				continue
 			}
-			return fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
-				"if that data has a schema, %s; otherwise mask %s too, or, if it is not personal, keep it with %s", m.opts.Topic,
-				text.Plural(m.undecodable[p], "binary "+m.places[p].name), hider.Name, remedy, quote(m.places[p].withTopic()), allowFlag(at))
+			refusal = cmp.Or(refusal, fmt.Errorf("topic %s has %s that masking cannot decode, and so cannot search for the numbers or UUIDs of %q: "+
+				"if that data has a schema, capture with the --schema-registry that has it; otherwise mask %s too, or, if it is not personal, "+
+				"keep it with %s", m.opts.Topic, text.Plural(m.undecodable[p], "binary "+m.places[p].name), hider.Name,
+				quote(m.places[p].withTopic()), allowFlag(at)))
 		}
 	}
-	return nil
+	return cmp.Or(capture.AskFormats(doubts...), refusal)
 }

@@ -46,8 +46,8 @@ type catalogPart struct {
 	undecoded int64
 	// unchecked says that the small ID of some data of an integer's size was not looked up.
 	unchecked bool
-	// endings describes all data of that size, and undecodedEndings that which no schema decodes.
-	endings, undecodedEndings capture.Endings
+	// endings describes all data of that size, undecodedEndings that which no schema decodes, and unknownEndings that without an entry.
+	endings, undecodedEndings, unknownEndings capture.Endings
 	// latest is the ID of the latest version of the part's subject. It is nil until a class has used up its lookups.
 	latest []byte
 }
@@ -59,11 +59,8 @@ type catalogEntry struct {
 	capture.Schema
 	parsed           *schema.Schema
 	samples, decoded int
-	// proven says that the schema decodes data that cannot be integers.
-	proven bool
-	// fitsSerializer says that it decodes data that Kafka's serializers also write: one integer, or a key of several, such as a
-	// windowed one. fitsCustom says that it decodes a value of several integers, which only a custom serializer writes.
-	fitsSerializer, fitsCustom bool
+	// proven says that the schema decodes data that cannot be integers, and fitsIntegers that it decodes data that can.
+	proven, fitsIntegers bool
 }
 
 // Catalog returns a catalog for a topic whose metadata has no schemas yet.
@@ -249,21 +246,27 @@ func (c *Catalog) Add(ctx context.Context, r *capture.Record) {
 func (part *catalogPart) addIntegers(e *catalogEntry, data []byte) {
 	part.endings.Add(data)
 	decodes := e != nil && e.decodes(data, nil)
-	if !decodes {
-		part.undecoded++
-		part.undecodedEndings.Add(data)
-	}
-
-	isOne := len(data) == capture.IntegerSize
-	switch {
-	case decodes && (isOne || e.Part == capture.Key):
-		e.fitsSerializer = true
-	case decodes:
-		e.fitsCustom = true
-	case e == nil || isOne: // An integer is no evidence against a schema.
+	if decodes {
+		e.fitsIntegers = true
+		e.sample(true)
 		return
 	}
-	e.sample(decodes)
+
+	part.undecoded++
+	part.undecodedEndings.Add(data)
+	switch {
+	case e == nil:
+		part.unknownEndings.Add(data)
+	case len(data) != capture.IntegerSize: // One integer is no evidence against a schema.
+		e.sample(false)
+	}
+}
+
+// mayLackSchemas reports whether data of an integer's size can have schemas that the catalog lacks.
+func (part *catalogPart) mayLackSchemas() bool {
+	// If a schema rejects fewer records than a tenth, they are more likely corrupt.
+	rejectsMany := part.undecodedEndings.LookEncoded() && 10*int64(part.undecodedEndings.Encoded) >= part.records
+	return part.unchecked || part.unknownEndings.LookEncoded() || rejectsMany
 }
 
 func (e *catalogEntry) decodes(data, header []byte) bool {
@@ -295,8 +298,7 @@ func (c *Catalog) Metadata() capture.Metadata {
 			continue
 		}
 		schemas, unresolved := part.describe(p, format)
-		// Fewer undecoded records than a tenth are more likely corrupt.
-		unchecked := part.unchecked || (part.undecodedEndings.LookEncoded() && 10*int64(part.undecodedEndings.Encoded) >= part.records)
+		unchecked := part.mayLackSchemas()
 
 		// A declared format leaves no doubt.
 		if format != "" && unchecked {
@@ -316,13 +318,12 @@ func (part *catalogPart) describe(p capture.Part, format capture.Format) (schema
 	if part.unknown > 0 {
 		unresolved = fmt.Sprintf("the registry lacks or denies the schema IDs of %d of %d %ss", part.unknown, part.records, p)
 	}
-	hasProven := slices.ContainsFunc(slices.Collect(maps.Values(part.entries)), func(e *catalogEntry) bool { return e != nil && e.proven })
 	for _, id := range slices.Sorted(maps.Keys(part.entries)) {
 		e := part.entries[id]
 		if e == nil || e.samples == 0 {
 			continue
 		}
-		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful(hasProven)
+		e.Proven, e.Doubtful = e.proven && e.decodesMost(), e.isDoubtful()
 		if e.decodesMost() || e.Doubtful {
 			schemas = append(schemas, e.Schema)
 		}
@@ -332,7 +333,7 @@ func (part *catalogPart) describe(p capture.Part, format capture.Format) (schema
 	}
 
 	// In a part that has no schemas, a few records can start like an ID by chance.
-	hasSchemas := hasProven || format == capture.WithSchema
+	hasSchemas := len(schemas) > 0 || format == capture.WithSchema
 	if !hasSchemas && 100*part.likely <= part.records {
 		return schemas, ""
 	}
@@ -341,14 +342,6 @@ func (part *catalogPart) describe(p capture.Part, format capture.Format) (schema
 
 func (e *catalogEntry) decodesMost() bool { return 2*e.decoded >= e.samples }
 
-// isDoubtful reports whether chance can explain data that the schema decodes. hasProven says that a schema of the same part is
-// proven.
-func (e *catalogEntry) isDoubtful(hasProven bool) bool {
-	switch {
-	case e.fitsSerializer: // No evidence settles this, because a topic can change its serializer and keep its subject.
-		return true
-	case !e.decodesMost():
-		return e.proven || e.fitsCustom
-	}
-	return !hasProven
-}
+// isDoubtful reports whether chance can explain data that the schema decodes. Nothing rules that out for data that can be
+// integers, because a topic can change its serializer and keep its subject.
+func (e *catalogEntry) isDoubtful() bool { return e.fitsIntegers || (e.proven && !e.decodesMost()) }

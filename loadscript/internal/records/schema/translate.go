@@ -19,11 +19,20 @@ import (
 var errNotRegistered = errors.New("register it there, or pass --register-schemas")
 
 // ChangesDoubtful reports whether a replay would translate or register a schema that is doubtful, if it trusted that schema.
-func (r *Registry) ChangesDoubtful(ctx context.Context, flow *plan.Produce, m *capture.Metadata, register bool) bool {
-	return slices.ContainsFunc(m.Schemas, func(s capture.Schema) bool {
-		isReplayed := slices.Contains(ReplayedParts(flow), s.Part)
-		return isReplayed && s.Doubtful && (register || !r.hasUnderSameID(ctx, &s, flow.Topic.Name))
-	})
+func (r *Registry) ChangesDoubtful(ctx context.Context, flow *plan.Produce, m *capture.Metadata, register bool) (bool, error) {
+	for _, s := range m.Schemas {
+		if !s.Doubtful || !slices.Contains(ReplayedParts(flow), s.Part) {
+			continue
+		}
+		same, err := r.hasUnderSameID(ctx, &s, flow.Topic.Name)
+		if err != nil {
+			return false, err
+		}
+		if register || !same {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // Translate finds the captured schemas of a replay in this registry, and gives the flow their IDs. It changes the
@@ -41,8 +50,12 @@ func (r *Registry) Translate(ctx context.Context, flow *plan.Produce, m *capture
 	slices.SortStableFunc(schemas, func(a, b capture.Schema) int { return version(a) - version(b) })
 	for _, s := range schemas {
 		id, err := r.translate(ctx, &s, targetSubjects(&s, flow), register)
-		if errors.Is(err, errNotRegistered) && r.hasUnderSameID(ctx, &s, flow.Topic.Name) {
-			continue
+		if errors.Is(err, errNotRegistered) {
+			same, failure := r.hasUnderSameID(ctx, &s, flow.Topic.Name)
+			if same {
+				continue
+			}
+			err = cmp.Or(failure, err)
 		}
 		if err != nil {
 			return fmt.Errorf("%s of the captured topic %s: %w", &s, replay.Topic, err)
@@ -166,11 +179,11 @@ func (r *Registry) find(ctx context.Context, v registryclient.Version, subjects 
 }
 
 // hasUnderSameID reports whether the ID needs no translation. A lookup misses a version that is soft-deleted, or in a context.
-func (r *Registry) hasUnderSameID(ctx context.Context, s *capture.Schema, topic string) bool {
+func (r *Registry) hasUnderSameID(ctx context.Context, s *capture.Schema, topic string) (bool, error) {
 	own := capture.Schema{Part: s.Part, ID: s.ID}
 	equal := func(a, b registryclient.Version) bool { return a.Type == b.Type && a.Schema == b.Schema }
 	found, err := r.fetch(ctx, topic, &own)
-	return found && err == nil && equal(own.Definition, s.Definition) && slices.EqualFunc(own.References, s.References, equal)
+	return found && err == nil && equal(own.Definition, s.Definition) && slices.EqualFunc(own.References, s.References, equal), err
 }
 
 // HasSubject reports whether the registry shows a live version of a subject.
