@@ -387,6 +387,16 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 	}
 }
 
+func TestABinaryKeyIsAlsoSearchedAsADouble(t *testing.T) {
+	const key = "\x40\xd3\x88\x00\x00\x00\x00\x00" // 20000
+	for original, want := range map[string]bool{"20000": true, "20001": false} {
+		got := judged(masker(t, "value.a"), []string{`{"a":` + original + "}|" + key})
+		if strings.Contains(got, `key has a copy of "value.a"`) != want {
+			t.Errorf("%s: got %s", original, got)
+		}
+	}
+}
+
 func TestEightBytesWithASchemaAreAlsoSearchedAsAnInteger(t *testing.T) {
 	records := []string{`{"a":1}|` + id + "\x0e\x00\x18\x01", `{"a":234887169}|` + id + "\x0e\x00\x18\x02"}
 	for _, paths := range []string{"value.a", "value.a key.n"} {

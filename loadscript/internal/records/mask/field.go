@@ -3,8 +3,11 @@ package mask
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
+	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"unicode"
 )
 
@@ -165,9 +168,21 @@ func appendRaw(list []field, data []byte, at *place) []field {
 	case len(data) == 0:
 		return list
 	case isBinaryInteger(data):
-		return append(list, field{at: at, text: decimal(data), kind: kindNumber})
+		return appendDouble(append(list, field{at: at, text: decimal(data), kind: kindNumber}), data, at)
 	}
 	return append(list, field{at: at, text: data, kind: kindText})
+}
+
+// appendDouble appends binary data as Kafka's DoubleSerializer means it. Read that way, most integers are tiny or huge.
+func appendDouble(list []field, data []byte, at *place) []field {
+	if len(data) != 8 {
+		return list
+	}
+	number := math.Float64frombits(binary.BigEndian.Uint64(data))
+	if size := math.Abs(number); size >= 1e-6 && size < 1e15 {
+		list = append(list, field{at: at, text: strconv.AppendFloat(nil, number, 'f', -1, 64), kind: kindNumber})
+	}
+	return list
 }
 
 var addressInText = regexp.MustCompile(`[\pL\pN._+-]+@[\pL\pN-]+(\.[\pL\pN-]+)*`)
