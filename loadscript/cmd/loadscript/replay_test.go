@@ -637,7 +637,7 @@ func TestIntegersBesideKeysWithASchemaAreMaskedOnlyOnRequest(t *testing.T) {
 	source := listRegistry(t, registered{Subject: "t-key", Schema: `"long"`})
 	c, d := newTopicCluster(t, keyed("\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\x00\x00\x00\x01\x02")...), replayDir{t, t.TempDir()}
 	c.expect(d.capture()+source+" --mask key", plan.ExitConfig, doubt)
-	c.expect(d.capture()+source+" --mask key --read-as t:key=binary", plan.ExitPass, "")
+	c.expect(d.capture()+source+" --mask key --read-as t:key=binary", plan.ExitPass, "warning: despite --read-as t:key=binary, some keys have a schema")
 }
 
 func TestAFormatLeavesTheOtherPartAsItWasJudged(t *testing.T) {
@@ -795,7 +795,7 @@ func TestIDsThatWereNotLookedUpStayOnTheirCluster(t *testing.T) {
 	c.expect(d.run(replay)+source, plan.ExitPass, "")
 	staging.expect(d.run(replay), plan.ExitConfig, "nothing was sent, because "+doubt)
 	staging.expect(d.run(replay)+target, plan.ExitConfig, "nothing was sent, because "+doubt)
-	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitConfig, "lacks or cannot decode many IDs of the keys")
+	staging.expect(d.run(replay)+target+" --read-as t:key=schema", plan.ExitConfig, "lacks or cannot decode some IDs of the keys")
 }
 
 func TestEightBytesWithoutAKnownSchemaAreNotTakenForIntegers(t *testing.T) {

@@ -58,14 +58,18 @@ func AskFormats(doubts ...Doubt) error {
 		"wrote that data, or %s if a schema registry's serializer did; %s", strings.Join(flags, " "), Binary, WithSchema, mixed)
 }
 
-// Contradiction returns a warning if the user has declared that a part has schemas, and some of its data looks like integers
-// instead. It returns "" otherwise.
+// Contradiction returns a warning if some data of a part does not have the format that the user has declared, or "".
 func (m *Metadata) Contradiction(topic string, p Part) string {
 	part := m.Parts[p]
-	if part.Format != WithSchema || part.Undecoded == 0 {
-		return ""
+	flag := Declaration{topic, p, part.Format}.Flag()
+	switch {
+	case part.Format == WithSchema && part.Undecoded > 0:
+		return fmt.Sprintf("despite %s, no schema decodes %s: unless the registry lacks their schema, they are integers, and a replay to "+
+			"another registry corrupts any integer that decodes by chance; if all %ss are integers, capture and replay with =binary instead",
+			flag, text.Plural(int(part.Undecoded), p.String()), p)
+	case part.Format == Binary && m.HasSchema(p):
+		return fmt.Sprintf("despite %s, some %ss have a schema: a replay to another registry does not translate the IDs of those that "+
+			"resemble integers; if all %[2]ss have a schema, capture and replay with =schema instead", flag, p)
 	}
-	return fmt.Sprintf("despite %s, no schema decodes %s: unless the registry lacks their schema, they are integers, and a replay to "+
-		"another registry corrupts any integer that decodes by chance; if all %ss are integers, capture and replay with =binary instead",
-		Declaration{topic, p, WithSchema}.Flag(), text.Plural(int(part.Undecoded), p.String()), p)
+	return ""
 }

@@ -302,7 +302,7 @@ func (c *Catalog) Metadata() capture.Metadata {
 
 		// A declared format leaves no doubt.
 		if format != "" && unchecked {
-			unresolved, unchecked = fmt.Sprintf("the registry lacks or cannot decode many IDs of the %ss", p), false
+			unresolved, unchecked = fmt.Sprintf("the registry lacks or cannot decode some IDs of the %ss", p), false
 		}
 		for i := range schemas {
 			schemas[i].Doubtful = schemas[i].Doubtful && format == ""
