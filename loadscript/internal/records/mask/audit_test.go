@@ -2,7 +2,9 @@ package mask
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -387,12 +389,23 @@ func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 	}
 }
 
-func TestABinaryKeyIsAlsoSearchedAsADouble(t *testing.T) {
-	const key = "\x40\xd3\x88\x00\x00\x00\x00\x00" // 20000
-	for original, want := range map[string]bool{"20000": true, "20001": false} {
-		got := judged(masker(t, "value.a"), []string{`{"a":` + original + "}|" + key})
-		if strings.Contains(got, `key has a copy of "value.a"`) != want {
-			t.Errorf("%s: got %s", original, got)
+func TestABinaryKeyIsAlsoReadAsADouble(t *testing.T) {
+	for _, c := range []struct {
+		key    float64
+		value  string
+		isCopy bool
+	}{
+		{20000, "20000", true}, {20000, "20000.0", true}, {1000.5, "1000.50", true}, {-1234.567, "-1234.567", true},
+		{4111111111111111, "4111111111111111", true}, {20000, "20001", false}, {1000.555, "1000.56", false},
+	} {
+		record := `{"a":` + c.value + "}|" + string(binary.BigEndian.AppendUint64(nil, math.Float64bits(c.key)))
+		for _, path := range []string{"value.a", "key"} {
+			o := masker(t, path).opts
+			o.Metadata.Schemas = nil
+			got := judged(New(o), []string{record})
+			if strings.Contains(got, `has a copy of "`+path) != c.isCopy {
+				t.Errorf("key %v, value %s, mask %s: got %s", c.key, c.value, path, got)
+			}
 		}
 	}
 }

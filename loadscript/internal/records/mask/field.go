@@ -173,14 +173,24 @@ func appendRaw(list []field, data []byte, at *place) []field {
 	return append(list, field{at: at, text: data, kind: kindText})
 }
 
-// appendDouble appends binary data as Kafka's DoubleSerializer means it. Read that way, most integers are tiny or huge.
+// appendDouble appends binary data as Kafka's DoubleSerializer means it.
 func appendDouble(list []field, data []byte, at *place) []field {
 	if len(data) != 8 {
 		return list
 	}
+	// Read that way, most integers are tiny or huge.
 	number := math.Float64frombits(binary.BigEndian.Uint64(data))
-	if size := math.Abs(number); size >= 1e-6 && size < 1e15 {
-		list = append(list, field{at: at, text: strconv.AppendFloat(nil, number, 'f', -1, 64), kind: kindNumber})
+	size := math.Abs(number)
+	if isPlausible := size >= 1e-6 && size <= 1<<53; !isPlausible {
+		return list
+	}
+
+	// The search compares text, and producers write 20 as 20.0 or 20.00 too.
+	shortest := strconv.AppendFloat(nil, number, 'f', -1, 64)
+	list = append(list, field{at: at, text: shortest, kind: kindNumber})
+	_, fraction, _ := bytes.Cut(shortest, []byte("."))
+	for decimals := len(fraction) + 1; decimals <= 2; decimals++ {
+		list = append(list, field{at: at, text: strconv.AppendFloat(nil, number, 'f', decimals, 64), kind: kindNumber})
 	}
 	return list
 }

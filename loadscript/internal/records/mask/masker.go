@@ -307,7 +307,7 @@ func (m *Masker) replaceRaw(rule *activeRule, data []byte) (out []byte, err erro
 	if m.remembers {
 		forms := []field{{text: data, kind: kindText}}
 		if integer {
-			forms = append(forms, field{text: decimal(data), kind: kindNumber})
+			forms = appendDouble(append(forms, field{text: decimal(data), kind: kindNumber}), data, nil)
 		}
 		m.remember(rule, forms, constant)
 	}
