@@ -755,10 +755,18 @@ func TestDeclaringIntegersDoesNotExcuseOtherUnknownIDs(t *testing.T) {
 	stagingCluster(t, 1).expect(d.run(`replay("c", speed = "max")`)+asBinary, plan.ExitPass, `IDs\s+of\s+topic\s+t\s+were\s+not\s+checked`)
 }
 
-func TestShortValuesWithZerosAreMaskedByTheirDeclaredFormat(t *testing.T) {
+// The guide's example has such a value.
+func TestAShortValueThatEndsWithAnEmptyFieldIsNotDoubtful(t *testing.T) {
 	t.Parallel()
-	short, corrupt := avroData(1, "login", ""), make([]byte, 12)
-	source := listRegistry(t, avroRecord("Login", "Login", "kind", "note"), avroRecord("Signup", "Signup", "email"))
+	source := listRegistry(t, avroRecord("t-value", "User", "email", "city"))
+	c := newTopicCluster(t, kgo.SliceRecord(avroData(1, "ada@shop.test", "")))
+	c.expect(replayDir{t, t.TempDir()}.capture()+source+" --mask value.email", plan.ExitPass, "")
+}
+
+func TestShortValuesThatResembleIntegersAreMaskedByTheirDeclaredFormat(t *testing.T) {
+	t.Parallel()
+	short, corrupt := avroData(1, "in", "", "ok"), make([]byte, 12)
+	source := listRegistry(t, avroRecord("Login", "Login", "kind", "note", "result"), avroRecord("Signup", "Signup", "email"))
 	c := newTopicCluster(t, kgo.SliceRecord(short), kgo.SliceRecord(avroData(2, "ada@real.test")), kgo.SliceRecord(corrupt))
 	masked := replayDir{t, t.TempDir()}.capture() + source + " --mask value.email? --skip-unmaskable"
 	c.expect(masked, plan.ExitConfig, "--read-as t:value=schema")

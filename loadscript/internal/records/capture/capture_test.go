@@ -209,6 +209,7 @@ func TestCanBeIntegers(t *testing.T) {
 	for data, want := range map[string]bool{
 		long: true, long + window: true, long + window + window: true, "\x00\x00\x00\x07" + window: true,
 		long[:7]: false, long + "\x00": false, "test-key": false, id + "\x0cuser-1": false, id + "\x00\x0a\x04user": false,
+		long + "\x00\x01\x02\x03": true, id + "\x08user\x00\x00": false,
 	} {
 		if got := CanBeIntegers([]byte(data), nil); got != want || CanBeIntegers([]byte(data), []byte(id)) {
 			t.Errorf("%q: got %v", data, got)

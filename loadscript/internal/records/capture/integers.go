@@ -1,7 +1,5 @@
 package capture
 
-import "bytes"
-
 // IntegerSize is the length of a key or value from Kafka's LongSerializer. From 2^24 on, it begins like a schema ID.
 const IntegerSize = 8
 
@@ -11,9 +9,15 @@ func CanBeIntegers(data, header []byte) bool {
 	if header != nil || len(data) < IntegerSize || len(data) > 4*IntegerSize || len(data)%4 != 0 || data[0] != 0 {
 		return false
 	}
-	// A 64-bit integer that follows another integer begins with zeros, whereas text after a schema ID has none.
+	// An integer that follows another begins with a zero unless it is huge, and a timestamp with two. Data after a schema ID has its
+	// zeros anywhere, and most often at its end, for fields that are null or empty.
+	for i := IntegerSize; i < len(data); i += 4 {
+		if data[i] == 0 {
+			return true
+		}
+	}
 	followsInt32 := data[4] == 0 && data[5] == 0
-	return len(data) == IntegerSize || followsInt32 || bytes.IndexByte(data[6:], 0) >= 0
+	return len(data) == IntegerSize || followsInt32
 }
 
 // HasIDOrIsInteger reports whether data has the size of an integer, and also begins like a registry's schema ID.

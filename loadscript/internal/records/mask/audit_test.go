@@ -377,7 +377,7 @@ func TestUndecodableDataIsRefusedIfItCanHoldAnOriginalUnseen(t *testing.T) {
 func TestAKeyOfADoubtfulSchemaIsSearchedBothWays(t *testing.T) {
 	for record, want := range map[string]string{
 		`{"a":234887169}|` + id + "\x0e\x00\x18\x01":            `key has a copy of "value.a".*: key, key.m, key.n$`,
-		`{"a":4839}|` + id + "\x0e\x00\x18\x00\x20\x81\x80\x01": `^refused: some keys of topic t can be integers`,
+		`{"a":4839}|` + id + "\x0e\x00\x18\x80\x00\x20\x81\x01": `^refused: some keys of topic t can be integers`,
 	} {
 		o := masker(t, "value.a").opts
 		for i := range o.Metadata.Schemas {
